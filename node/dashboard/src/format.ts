@@ -46,8 +46,10 @@ export function shortNode(id: string): string {
   return `…${id.slice(-6)}`;
 }
 
+/** A URL at the start keeps its case. */
 export function sentence(text: string): string {
-  return `${text.charAt(0).toUpperCase()}${text.slice(1).replace(/\.$/, "")}.`;
+  const first = /^\w+:\/\//.test(text) ? text.charAt(0) : text.charAt(0).toUpperCase();
+  return `${first}${text.slice(1).replace(/\.$/, "")}.`;
 }
 
 /** This node is not called "you", because its model and its agents also write in its name. */

@@ -9,6 +9,7 @@ import "./styles/charts.css";
 import "./styles/lessons.css";
 import "./styles/history.css";
 import "./styles/runs.css";
+import "./styles/mistakes.css";
 
 followTheme();
 void redeemLink();

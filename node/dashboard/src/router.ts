@@ -40,3 +40,7 @@ export function lessonHref(id: string, bank?: string | null): string {
 export function projectHref(project: string, bank?: string | null): string {
   return href("projects", { project, bank });
 }
+
+export function peerHref(node: string, bank?: string | null): string {
+  return href(`network/${node}`, { bank });
+}

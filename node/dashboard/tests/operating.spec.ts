@@ -43,7 +43,7 @@ test("a correction is changed and removed, and a run that was read beside it has
   await ui.getByRole("link", { name: "kettle" }).click();
   await ui.getByRole("textbox", { name: "Correction" }).fill(TYPO);
   await button(ui, "Fail and correct").click();
-  await expect(card(ui, "Grade").getByRole("definition").last()).toHaveText(TYPO);
+  await expect(card(ui, "Feedback").getByText(TYPO, { exact: true })).toBeVisible();
   await open(ui, "Agents");
   await expect(card(ui, "Job queue")).toContainText("reflection on a corrected run");
   await ui.screenshot({ path: testInfo.outputPath("job.png") });
@@ -62,7 +62,7 @@ test("a correction is changed and removed, and a run that was read beside it has
   await ui.screenshot({ path: testInfo.outputPath("edit.png") });
   await submit(ui, "Save", { Correction: MEANT, "Right answer": "repair" });
   await expect(card(ui, "What it taught")).toContainText(MEANT);
-  await expect(card(ui, "Grade")).not.toContainText(TYPO);
+  await expect(card(ui, "Feedback")).not.toContainText(TYPO);
   expect(daemon.cli("list")).not.toContain(TYPO);
   await ui.screenshot({ path: testInfo.outputPath("edited.png") });
 

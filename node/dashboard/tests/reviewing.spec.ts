@@ -57,7 +57,7 @@ test("a reviewer corrects a failed run, and an agent at another site gets the le
   await expect(card(page, "Answer")).toContainText("Booked to returns.");
   await page.getByRole("textbox", { name: "Correction" }).fill(RULE);
   await button(page, "Fail and correct").click();
-  await expect(card(page, "Grade")).toContainText(RULE);
+  await expect(card(page, "Feedback")).toContainText(RULE);
   await expect(card(page, "What it taught").getByRole("link")).toContainText("reserve account");
 
   there.cli("sync", "--wait");

@@ -15,17 +15,23 @@ export function reloadQueries(): void {
 interface Options {
   signal?: AbortSignal;
   token?: string;
+  /** Empty for production. */
+  environment?: string;
 }
 
 export async function call<R extends keyof Routes>(
   route: R,
   request: Routes[R][0],
-  { signal, token = session.get()?.token ?? "" }: Options = {},
+  { signal, token = session.get()?.token ?? "", environment }: Options = {},
 ): Promise<Routes[R][1]> {
   // Relative, because a proxy may add a path prefix.
   const response = await fetch(`../v1/${route}`, {
     method: request ? "POST" : "GET",
-    headers: { authorization: `Bearer ${token}`, "content-type": "application/json" },
+    headers: {
+      authorization: `Bearer ${token}`,
+      "content-type": "application/json",
+      ...(environment && { "folklore-environment": environment }),
+    },
     body: request && JSON.stringify(request),
     signal,
   });

@@ -21,9 +21,9 @@ export interface Query<T> {
 export function useQuery<R extends keyof Routes>(
   route: R,
   request: Routes[R][0],
-  { enabled = true, live = true, timeoutMs = 120_000 } = {},
+  { enabled = true, live = true, timeoutMs = 120_000, environment = "" } = {},
 ): Query<Routes[R][1]> {
-  const key = JSON.stringify([route, request]);
+  const key = JSON.stringify([route, request, environment]);
   const changes = useStore(revision);
   const [state, setState] = useState<{ key?: string; data?: Routes[R][1]; error?: string }>({});
 
@@ -32,6 +32,7 @@ export function useQuery<R extends keyof Routes>(
     const load = async () => {
       try {
         const data = await call(route, request, {
+          environment,
           signal: AbortSignal.any([stop.signal, AbortSignal.timeout(timeoutMs)]),
         });
         if (!stop.signal.aborted) setState({ key, data });

@@ -17,7 +17,7 @@ export function LessonActions({ shown, isProposal }: { shown: ShownLesson; isPro
   const lessons = [{ id: lesson.id, bank, title: lesson.title, project: projectOf(lesson) }];
   return (
     <div class="actions">
-      <TeachButton label="Write a correction" bank={bank} draft={lesson} supersedes={[lesson.id]} />
+      <TeachButton label="Write a correction" bank={bank} draft={lesson} supersedes={[lesson.id]} trail={shown.trail} />
       {why.held && <DecisionButton decision={isProposal ? "accept" : "approve"} {...targetOf(shown)} />}
       {!why.held && routine?.state === "suspended" && <DecisionButton decision="retry" {...targetOf(shown)} />}
       {why.may_decline && <DecisionButton decision="decline" {...targetOf(shown)} />}

@@ -15,9 +15,11 @@ import { PAGE, Pager } from "../ui/Pager";
 import { RichText } from "../ui/RichText";
 import { History } from "./History";
 import { LessonActions } from "./LessonActions";
+import { PartOwner } from "./PartOwner";
 import { Reputation } from "./Reputation";
 import { FindingBadge, Results } from "./Results";
 import { FailingBadge, RoutineUses } from "./Routine";
+import { RunsWithLesson } from "./RunsWithLesson";
 import { Sources } from "./Sources";
 import { TeachResult } from "./TeachResult";
 import { splitTriggers } from "./triggers";
@@ -33,10 +35,11 @@ export function LessonPage({ id, bank }: { id: string; bank?: string }) {
     <>
       <Badge state={query.data.trail.routine ? "routine" : query.data.lesson.kind} />
       <FailingBadge record={query.data.trail.routine} />
-      {query.data.trail.finding !== "untried" && <FindingBadge {...query.data.trail} />}
+      {!["untried", "not-compared"].includes(query.data.trail.finding) && <FindingBadge {...query.data.trail} />}
       {query.data.pinned_in?.map((name) => (
         <Badge key={name} state={`pinned in ${name}`} like="pinned" verbatim />
       ))}
+      <PartOwner trail={query.data.trail} />
       {version && <Byline {...version} />}
       <span>in bank {bankName(banks, query.data.bank)}</span>
       {project && <a href={projectHref(project, query.data.bank)}>project {project}</a>}
@@ -61,6 +64,9 @@ export function LessonPage({ id, bank }: { id: string; bank?: string }) {
                     <Advice lesson={shown.lesson} />
                     <Results trail={shown.trail} />
                   </>
+                )}
+                {shown.trail.runs_here && (
+                  <RunsWithLesson id={shown.lesson.id} runs={shown.trail.runs_here} isRoutine={!!shown.trail.routine} />
                 )}
               </div>
               <Reputation shown={shown} byModel={version?.writer === "model"} />

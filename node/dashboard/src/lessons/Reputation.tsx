@@ -11,12 +11,15 @@ export function Reputation({ shown, byModel }: { shown: ShownLesson; byModel: bo
   const isConfirmed = why.votes.some(({ vote }) => vote === "endorsed" || vote === "helped");
   // A model writes with its site's key, so "trusted" would suggest that a person had checked the text.
   const restsOnSite = byModel && standing.state === "trusted" && !isConfirmed;
+  // No run rates a part of a playbook, so a zero would read as a verdict on it.
+  const isUnrated = (!!trail.routine || trail.finding === "not-compared") && standing.helped + standing.hurt === 0;
+  const state = isUnrated && standing.state === "unproven" ? "not rated" : standing.state;
   return (
     <Card
       title="Reputation"
       aside={
         <StateBadge
-          state={restsOnSite ? "from a trusted site" : standing.state}
+          state={restsOnSite ? "from a trusted site" : state}
           held={why.held}
           replacedBy={replaced_by}
           stopped={trail.stopped}
@@ -42,13 +45,14 @@ export function Reputation({ shown, byModel }: { shown: ShownLesson; byModel: bo
       <Facts
         facts={{
           "Taught by": plural(standing.taught_by, "member"),
-          Helped: number(standing.helped),
-          Hurt: number(standing.hurt),
+          Helped: !isUnrated && number(standing.helped),
+          Hurt: !isUnrated && number(standing.hurt),
           Disputed: number(standing.disputed),
         }}
       />
       <p class="meta">
-        Each member counts once, with its latest rating.{!trail.routine && " Graded runs count apart, under Results."}
+        Each member counts once, with its latest rating. Graded runs count apart, under{" "}
+        {trail.routine ? "Its runs" : "Results"}.
       </p>
       <RatingActions shown={shown} />
     </Card>

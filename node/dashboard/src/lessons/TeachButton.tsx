@@ -1,10 +1,11 @@
 import { call } from "../api/client";
 import { may } from "../api/session";
-import type { Draft, LessonKind, Taught } from "../api/types";
+import type { Draft, LessonKind, Taught, Trail } from "../api/types";
 import { plural, projectOf } from "../format";
 import { lessonHref } from "../router";
 import { dialog } from "../ui/Dialog";
 import { isRoutine, LessonFields } from "./LessonFields";
+import { usingPlace } from "./PartOwner";
 import { allSuperseded, lastTaught } from "./TeachResult";
 import { TRIGGERS_TAG } from "./triggers";
 
@@ -17,9 +18,11 @@ interface Props {
   draft?: Partial<Draft>;
   /** The ids of the lessons to replace. */
   supersedes?: string[];
+  /** That of the lesson to replace. It says whose part that is. */
+  trail?: Trail;
 }
 
-export function TeachButton({ label, bank, draft = {}, supersedes }: Props) {
+export function TeachButton({ label, bank, draft = {}, supersedes, trail }: Props) {
   if (!may("write")) return null;
   const submit = async (field: (name: string) => string) => {
     const project = field("project").trim();
@@ -53,6 +56,8 @@ export function TeachButton({ label, bank, draft = {}, supersedes }: Props) {
           of the bank. No author loses trust by that.
         </p>
       )}
+      {trail?.place && <p class="notice info">It changes for every agent that {usingPlace(trail.place)}.</p>}
+      {!trail?.place && trail?.agent_name && <p>It belongs to agent {trail.agent_name}.</p>}
       <LessonFields draft={draft} bank={bank} />
     </>
   );

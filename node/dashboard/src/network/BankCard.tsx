@@ -61,7 +61,7 @@ export function BankCard({ bank, health, mailbox, hasTeam = false }: Props) {
             {peers.length > 0 || list.members.length > 1 ? (
               <div class="network">
                 {peers.length > 0 && !isLarge && <PeerGraph peers={peers} members={members} list={list} />}
-                <MemberTable list={list} health={health} mailbox={mailbox} />
+                <MemberTable bank={bank.id} list={list} health={health} mailbox={mailbox} />
               </div>
             ) : (
               <Unshared bank={bank} mailbox={mailbox} hasTeam={hasTeam} />

@@ -2,6 +2,7 @@ import { useState } from "preact/hooks";
 import { useNode } from "../api/node";
 import type { BankHealth, Mailbox, Member, MemberList, Peer, Presence } from "../api/types";
 import { duration, number, shortNode } from "../format";
+import { peerHref } from "../router";
 import { Ago } from "../ui/Ago";
 import { Badge } from "../ui/Badge";
 import { PAGE, Pager } from "../ui/Pager";
@@ -13,7 +14,14 @@ function role({ status, curator, may_write }: Member): string {
   return may_write ? status : "reader";
 }
 
-export function MemberTable({ list, health, mailbox }: { list: MemberList; health?: BankHealth; mailbox?: Mailbox }) {
+interface Props {
+  bank: string;
+  list: MemberList;
+  health?: BankHealth;
+  mailbox?: Mailbox;
+}
+
+export function MemberTable({ bank, list, health, mailbox }: Props) {
   const [offset, setOffset] = useState(0);
   const members = new Map(list.members.map((member) => [member.node, member]));
   const links = new Map(health?.peers.map((peer) => [peer.id, peer]));
@@ -37,6 +45,7 @@ export function MemberTable({ list, health, mailbox }: { list: MemberList; healt
               <Row
                 key={id}
                 id={id}
+                bank={bank}
                 member={members.get(id)}
                 peer={links.get(id)}
                 presence={presences.get(id)}
@@ -67,6 +76,7 @@ function LastContact({ peer, presence }: { peer?: Peer; presence?: Presence }) {
 
 interface RowProps {
   id: string;
+  bank: string;
   member?: Member;
   peer?: Peer;
   presence?: Presence;
@@ -74,7 +84,7 @@ interface RowProps {
   heard?: string | null;
 }
 
-function Row({ id, member, peer, presence, heard }: RowProps) {
+function Row({ id, bank, member, peer, presence, heard }: RowProps) {
   const ownVersion = useNode().version;
   const isOwn = member?.this_node ?? false;
   const name = member?.name ?? presence?.name;
@@ -84,7 +94,7 @@ function Row({ id, member, peer, presence, heard }: RowProps) {
   return (
     <tr>
       <td title={id}>
-        {name ?? node}
+        {member ? <a href={peerHref(id, bank)}>{name ?? node}</a> : (name ?? node)}
         {name && <span class="meta">{host ? `${host} · ${node}` : node}</span>}
       </td>
       <td>{isOwn ? ownVersion : (presence?.version ?? "–")}</td>

@@ -24,7 +24,7 @@ export function NetworkPage() {
   return (
     <Page
       title="Is the network healthy?"
-      lead="Each member syncs with a few others, which pass its lessons on. One that is offline catches up when it is back."
+      lead="Each member syncs with a few others, which pass its lessons on. One that is offline catches up when it is back. Open a member to see what came from it."
       actions={may("write", "node") && <ActionButton label="Sync now" action={sync} />}
     >
       {seesPeers ? (

@@ -1,3 +1,4 @@
+import { useNode } from "../api/node";
 import type { ControlComparison } from "../api/types";
 import { number, plural } from "../format";
 import { Card } from "../ui/Card";
@@ -43,13 +44,22 @@ export function Gain({ comparison: { success, with_lessons, without_lessons } }:
 }
 
 export function ControlGroupOff() {
+  const { fleet } = useNode();
   return (
     <Card title="Control group" aside={<span class="meta">Off</span>}>
       <p>A trend alone proves nothing, because tasks, models and graders change too.</p>
       <p class="aside">
-        To measure whether lessons help, withhold them from a random share of conversations. In a fleet, run{" "}
-        <code>folklore fleet set --control-share 0.2</code>. Otherwise add <code>control_share = 0.2</code> under{" "}
-        <code>[hooks]</code> in the home's <code>folklore.toml</code>, and restart the daemon.
+        To measure whether lessons help, withhold them from a random share of conversations.{" "}
+        {fleet ? (
+          <>
+            Run <code>folklore fleet set --control-share 0.2</code>.
+          </>
+        ) : (
+          <>
+            Add <code>control_share = 0.2</code> under <code>[hooks]</code> in the home's <code>folklore.toml</code>,
+            and restart the daemon.
+          </>
+        )}
       </p>
     </Card>
   );

@@ -75,6 +75,7 @@ function Section({ section, handbook, children }: SectionProps) {
         <p class="meta">
           {rule && rule.runs > 0 && <span>from {plural(rule.runs, "run")}</span>}
           {rule && <Ago time={rule.at} />}
+          <a href={href("runs", { lesson: id })}>Its runs</a>
           <a href={lessonHref(id, site_exception || public_bank ? null : handbook.bank)}>{versionsLabel(rule)}</a>
         </p>
       </div>

@@ -45,3 +45,12 @@ export function RunFacts({ run, project, score, isBrief }: Props) {
     </>
   );
 }
+
+/** Why a run of a list went wrong. */
+export function FeedbackLines({ lines = [] }: { lines?: string[] }) {
+  return lines.map((line) => (
+    <p key={line} class="reason excerpt">
+      {line}
+    </p>
+  ));
+}

@@ -1,6 +1,7 @@
 import { useLayoutEffect, useState } from "preact/hooks";
 import { NO_PROJECT } from "../lessons/filters";
 import { changedList, ORDERS, type RunFilters } from "./filters";
+import { LessonLink } from "./RunLessons";
 
 const OUTCOMES = {
   "": "Any",
@@ -8,6 +9,11 @@ const OUTCOMES = {
   success: "Success",
   partial: "Partial",
   unknown: "Not graded",
+};
+
+const USES: Record<string, string> = {
+  called: "Only the finished runs that called",
+  failed: "Only the finished runs with a failed call of",
 };
 
 const MINIMUMS = { turns: "Min. turns", tokens: "Min. tokens", errors: "Min. errors" };
@@ -27,6 +33,19 @@ export function RunFilterBar({ filters, projects, hasControl }: Props) {
   const names = [...new Set([...projects, project])].filter((name) => name && name !== NO_PROJECT).sort();
   return (
     <div class="card filters run-filters" role="group" aria-label="Filters">
+      <label class="words">
+        Contains
+        <input
+          type="search"
+          placeholder="Words, feedback or a name"
+          value={text}
+          onInput={({ currentTarget: { value } }) => {
+            setText(value);
+            if (!value) apply({ text: "" });
+          }}
+          onChange={(event) => apply({ text: event.currentTarget.value.trim() })}
+        />
+      </label>
       <label>
         Outcome
         <select value={outcome} onChange={(event) => apply({ outcome: event.currentTarget.value })}>
@@ -38,6 +57,13 @@ export function RunFilterBar({ filters, projects, hasControl }: Props) {
         </select>
       </label>
       <label>
+        Feedback
+        <select value={filters.feedback ?? ""} onChange={(event) => apply({ feedback: event.currentTarget.value })}>
+          <option value="">With or without</option>
+          <option value="any">Found at fault</option>
+        </select>
+      </label>
+      <label>
         Project
         <select value={project} onChange={(event) => apply({ project: event.currentTarget.value })}>
           <option value="">All projects</option>
@@ -46,19 +72,6 @@ export function RunFilterBar({ filters, projects, hasControl }: Props) {
           ))}
           <option value={NO_PROJECT}>No project</option>
         </select>
-      </label>
-      <label class="words">
-        Contains
-        <input
-          type="search"
-          placeholder="Words, or a run's name"
-          value={text}
-          onInput={({ currentTarget: { value } }) => {
-            setText(value);
-            if (!value) apply({ text: "" });
-          }}
-          onChange={(event) => apply({ text: event.currentTarget.value.trim() })}
-        />
       </label>
       {(["turns", "tokens", "errors"] as const).map((name) => (
         <Minimum
@@ -106,6 +119,16 @@ export function RunFilterBar({ filters, projects, hasControl }: Props) {
           </span>
           <button class="link" onClick={() => apply({ error: "", line: "" })}>
             Any error
+          </button>
+        </p>
+      )}
+      {filters.lesson && (
+        <p class="notice info heading">
+          <span>
+            {USES[filters.use ?? ""] ?? "Only the finished runs that got"} <LessonLink id={filters.lesson} />
+          </span>
+          <button class="link" onClick={() => apply({ lesson: "", use: "" })}>
+            Any lesson
           </button>
         </p>
       )}

@@ -46,13 +46,8 @@ function LessonRows({ ids, examples }: Pick<Props, "ids" | "examples">) {
             <LessonLink id={id} />
           </li>
         ))}
-        {examples.map(({ id, prompt, answer }) => (
-          <li key={id}>
-            <a class="excerpt" href={lessonHref(id)}>
-              <Badge state="example" /> {prompt}
-            </a>
-            <p class="excerpt">{answer}</p>
-          </li>
+        {examples.map((example) => (
+          <ExampleRow key={example.id} example={example} />
         ))}
       </ul>
       <Pager offset={offset} total={ids.length} onChange={setOffset} />
@@ -60,8 +55,19 @@ function LessonRows({ ids, examples }: Pick<Props, "ids" | "examples">) {
   );
 }
 
+export function ExampleRow({ example: { id, prompt, answer } }: { example: RunExample }) {
+  return (
+    <li>
+      <a class="excerpt" href={lessonHref(id)}>
+        <Badge state="example" /> {prompt}
+      </a>
+      <p class="excerpt">{answer}</p>
+    </li>
+  );
+}
+
 /** Lessons are immutable, so the title is loaded once. */
-function LessonLink({ id }: { id: string }) {
+export function LessonLink({ id }: { id: string }) {
   const [title, setTitle] = useState(id);
   useEffect(() => {
     call("show", { id, why: true, offset: 0, limit: 0 }).then(

@@ -10,7 +10,7 @@ import { Loaded } from "../ui/Loaded";
 import { Pager, useOffset } from "../ui/Pager";
 import { EstimateNote, tokenCount, totalTokens } from "./cost";
 import { isFiltered, type RunFilters, toQuery } from "./filters";
-import { RunFacts } from "./RunFacts";
+import { FeedbackLines, RunFacts } from "./RunFacts";
 import { RunTable } from "./RunTable";
 
 /** One page of the runs that pass `filters`. */
@@ -44,7 +44,13 @@ export function RunList({ title, list: { filters, query, offset, setOffset }, ch
             {filters.active ? (
               <ul class="rows">
                 {page.runs.map((run) => (
-                  <RunItem key={run.id} run={run} filters={filters} cost={page.costs?.[run.id]} />
+                  <RunItem
+                    key={run.id}
+                    run={run}
+                    filters={filters}
+                    cost={page.costs?.[run.id]}
+                    feedback={page.feedback?.[run.id]}
+                  />
                 ))}
               </ul>
             ) : (
@@ -59,7 +65,15 @@ export function RunList({ title, list: { filters, query, offset, setOffset }, ch
   );
 }
 
-export function RunItem({ run, filters, cost }: { run: Run; filters?: RunFilters; cost?: RunCost }) {
+interface ItemProps {
+  run: Run;
+  filters?: RunFilters;
+  cost?: RunCost;
+  feedback?: string[];
+  children?: ComponentChildren;
+}
+
+export function RunItem({ run, filters, cost, feedback, children }: ItemProps) {
   return (
     <li>
       <a href={href(`runs/${run.id}`, filters)}>{run.task || run.name}</a>
@@ -73,6 +87,8 @@ export function RunItem({ run, filters, cost }: { run: Run; filters?: RunFilters
           {cost.errors > 0 && <span class="bad">{plural(cost.errors, "error")}</span>}
         </p>
       )}
+      <FeedbackLines lines={feedback} />
+      {children}
     </li>
   );
 }

@@ -8,11 +8,11 @@ import { Loaded } from "../ui/Loaded";
 import { LongText } from "../ui/LongText";
 import { Page } from "../ui/Page";
 import { Answer } from "./Answer";
-import { CorrectionActions } from "./CorrectionActions";
-import { correctionText } from "./corrections";
 import { hasUsage } from "./cost";
 import { CostCard } from "./CostCard";
+import { FeedbackCard } from "./FeedbackCard";
 import type { RunFilters } from "./filters";
+import { GivenLessons } from "./GivenLessons";
 import { GradeForm } from "./GradeForm";
 import { gatewayName, OutcomeBadge, RunFacts } from "./RunFacts";
 import { OtherLessons, RunLessons } from "./RunLessons";
@@ -40,6 +40,7 @@ export function RunPage({ id, filters }: { id: string; filters: RunFilters }) {
                 <LongText text={detail.run.task || "No prompt was recorded."} />
               </Card>
               <Answer detail={detail} />
+              <FeedbackCard detail={detail} />
               {detail.cost?.unanswered && (
                 <p class="notice warn">
                   The provider did not answer this run's last call, so it is in no average and no comparison.
@@ -47,9 +48,7 @@ export function RunPage({ id, filters }: { id: string; filters: RunFilters }) {
               )}
               {detail.cost && hasUsage(detail.cost) && <CostCard cost={detail.cost} price={detail.price} />}
               <Steps detail={detail} offset={offset} onPage={setOffset} />
-              <RunLessons title="What it was given" ids={detail.given} examples={detail.given_examples}>
-                {nothingGiven(detail)}
-              </RunLessons>
+              <GivenLessons detail={detail}>{nothingGiven(detail)}</GivenLessons>
               <OtherLessons title="What was withheld" ids={detail.withheld}>
                 It would have got these, but for a trial or because they are stopped.
               </OtherLessons>
@@ -85,18 +84,14 @@ function nothingGiven({ run, given_precedents }: RunDetail): string {
 
 function Grade({ detail }: { detail: RunDetail }) {
   const { run, grade, gradable, comparison } = detail;
-  const corrections = correctionText(grade);
   const facts = {
     Score: grade.score?.toString(),
     "Graded by": grade.judged_by,
-    Reason: grade.reason,
-    Corrections: corrections && <LongText text={corrections} />,
     "Right answer": !comparison && grade.expected && <LongText text={grade.expected} />,
   };
   return (
     <Card title="Grade" aside={<OutcomeBadge run={run} />}>
       {Object.values(facts).some(Boolean) && <Facts facts={facts} />}
-      {gradable && <CorrectionActions detail={detail} />}
       {gradable ? <GradeForm run={run} /> : <p class="meta">A copy or a saved state cannot be graded.</p>}
     </Card>
   );

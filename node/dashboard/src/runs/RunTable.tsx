@@ -3,7 +3,7 @@ import { number } from "../format";
 import { href } from "../router";
 import { elapsed, hasUsage, priceText, tokenCount, totalTokens } from "./cost";
 import { changedList, type RunFilters } from "./filters";
-import { RunFacts } from "./RunFacts";
+import { FeedbackLines, RunFacts } from "./RunFacts";
 
 interface Column {
   order: RunOrder;
@@ -48,6 +48,7 @@ export function RunTable({ page, filters }: { page: Routes["runs/recent"][1]; fi
                 <RunFacts run={run} score={page.scores?.[run.id]} isBrief />
                 {page.costs?.[run.id]?.unanswered && <span class="badge warn">no answer from the provider</span>}
               </p>
+              <FeedbackLines lines={page.feedback?.[run.id]} />
             </td>
             <Figures columns={columns} cost={page.costs?.[run.id]} price={page.prices?.[run.id]} />
           </tr>

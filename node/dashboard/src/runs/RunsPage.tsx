@@ -22,7 +22,7 @@ export function RunsPage({ filters }: { filters: RunFilters }) {
           </Empty>
         </RunList>
         <div class="stack">
-          {!wantsGraded && (
+          {!wantsGraded && !filters.lesson && (
             <RunList title="Active runs" list={active}>
               <Empty title="No agent is working now">
                 <HowToConnect /> A script can record a run with <code>folklore begin</code>.

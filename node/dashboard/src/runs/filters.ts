@@ -3,14 +3,26 @@ import { NO_PROJECT } from "../lessons/filters";
 import { href } from "../router";
 
 /** The parameters that leave runs out. */
-const FILTERS = ["outcome", "project", "text", "error", "agent", "group", "turns", "tokens", "errors"] as const;
+const FILTERS = [
+  "outcome",
+  "project",
+  "text",
+  "feedback",
+  "lesson",
+  "error",
+  "agent",
+  "group",
+  "turns",
+  "tokens",
+  "errors",
+] as const;
 
 /**
  * The list's parameters as they stand in the URL. A run's page keeps them, to lead to the next run of that list.
- * `line` only names the error, whose tag means nothing to a reader.
+ * `line` only names the error, whose tag means nothing to a reader. `use` says what the runs did with `lesson`.
  */
 export type RunFilters = Partial<
-  Record<(typeof FILTERS)[number] | "order" | "line" | "active" | "offset" | "active_offset", string>
+  Record<(typeof FILTERS)[number] | "order" | "use" | "line" | "active" | "offset" | "active_offset", string>
 >;
 
 /** The list with other filters or another order, from its first page. */
@@ -35,6 +47,9 @@ export function toQuery(filters: RunFilters): RunQuery {
     outcome: outcome as RunQuery["outcome"],
     project: project === NO_PROJECT ? "" : project,
     text,
+    feedback: filters.feedback ? "" : undefined,
+    lesson: filters.lesson,
+    lesson_use: filters.use as RunQuery["lesson_use"],
     error,
     agent,
     control: group ? group === "control" : undefined,

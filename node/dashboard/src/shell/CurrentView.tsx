@@ -2,7 +2,9 @@ import { BriefingsPage } from "../briefings/BriefingsPage";
 import { LessonPage } from "../lessons/LessonPage";
 import { LessonsPage } from "../lessons/LessonsPage";
 import { ReviewPage } from "../lessons/ReviewPage";
+import { MistakesPage } from "../mistakes/MistakesPage";
 import { NetworkPage } from "../network/NetworkPage";
+import { PeerPage } from "../network/PeerPage";
 import { OverviewPage } from "../overview/OverviewPage";
 import { ProjectPage } from "../projects/ProjectPage";
 import { route } from "../router";
@@ -13,6 +15,8 @@ import { useStore } from "../store";
 export function CurrentView() {
   const { view, id, params } = useStore(route);
   switch (view) {
+    case "mistakes":
+      return <MistakesPage />;
     case "projects":
       return <ProjectPage params={params} />;
     case "lessons":
@@ -32,7 +36,7 @@ export function CurrentView() {
         <RunsPage filters={Object.fromEntries(params)} />
       );
     case "network":
-      return <NetworkPage />;
+      return id ? <PeerPage key={id} node={id} bank={params.get("bank") ?? undefined} /> : <NetworkPage />;
     default:
       return <OverviewPage />;
   }

@@ -5,6 +5,7 @@ import { useStore } from "../store";
 
 const VIEWS = {
   "": "Overview",
+  mistakes: "Mistakes",
   projects: "Projects",
   lessons: "Lessons",
   briefings: "Briefings",

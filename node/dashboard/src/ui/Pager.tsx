@@ -27,7 +27,11 @@ export function Pager({ offset, total, onChange }: Props) {
   const targets = { Previous: Math.max(0, offset - PAGE), Next: Math.min(last, offset + PAGE), Last: last };
   const turn = (button: Element, target: number) => {
     onChange(target);
-    button.closest("section")?.scrollIntoView();
+    // The focus follows the view to the top of the list.
+    const section = button.closest("section");
+    section?.setAttribute("tabindex", "-1");
+    section?.focus({ preventScroll: true });
+    section?.scrollIntoView();
   };
   return (
     <div class="heading">
