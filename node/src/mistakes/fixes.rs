@@ -8,7 +8,10 @@ use super::{Mistake, Mistakes};
 use crate::{
     api::ApiResult,
     environment::Environment,
-    recall::mistake_records::{Exposure, LineDigest},
+    recall::{
+        mistake_records::{Exposure, LineDigest},
+        rules::line_body,
+    },
 };
 
 /// A hostile member may link any number of lessons to a mistake, through its many names.
@@ -57,7 +60,7 @@ impl Mistakes {
         let mut written = Vec::new();
         for id in total.fixes.iter().take(MAX_LINKED) {
             let Some(lesson) = self.library.stored_lesson(id)? else { continue };
-            let own = lesson.content.lines().filter(|line| total.lines.contains(&LineDigest::of(line)));
+            let own = lesson.content.lines().filter(|line| total.lines.contains(&LineDigest::of(line_body(line))));
             written.extend(own.map(String::from));
         }
         Ok(written)

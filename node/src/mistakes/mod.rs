@@ -46,6 +46,7 @@ use crate::{
         Approvals, Library,
         kind_of_work::main_tags,
         mistake_records::{Entry, LineDigest, MAX_NAME_BYTES, Naming},
+        rules::line_body,
     },
 };
 
@@ -219,7 +220,7 @@ impl Mistakes {
         let mut stored = Vec::new();
         for Occurrence { mistake, had_fix, effect, line } in occurrences {
             let naming = mistake.and_then(|it| naming_of(&ledger, &run.agent, it));
-            let line = line.as_deref().map(LineDigest::of);
+            let line = line.as_deref().map(|line| LineDigest::of(line_body(line)));
             stored.push(StoredOccurrence { naming, had_fix, effect: bounded(effect), line, decided_ms: now_ms });
         }
         let ids = stored.iter().map(|it| it.naming.as_ref().map(Naming::id)).collect();

@@ -17,8 +17,6 @@ use folklore_protocol::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::rules::line_body;
-
 /// Assigned in `protocol/WIRE-FORMAT.md`.
 const EXTENSION_KIND: u32 = 11;
 const MAX_PAYLOAD_BYTES: usize = 512;
@@ -111,8 +109,9 @@ pub(crate) struct Sightings {
 pub(crate) struct LineDigest([u8; 8]);
 
 impl LineDigest {
-    pub fn of(line: &str) -> Self {
-        Self(derive("folklore mistake line v1", &line_body(line)))
+    /// `body` is the line without its bullet or number.
+    pub fn of(body: &str) -> Self {
+        Self(derive("folklore mistake line v1", &body))
     }
 }
 
