@@ -3,7 +3,7 @@
 It serves Chat Completions, Responses and the list of models, and refuses other paths and models. Its one model,
 "scripted" by default, plays two parts. As an agent's model, it books a refund to the returns account, unless a lesson
 names the reserve account. As the model that writes lessons, it copies a run's correction or a task's best answer, and
-answers the expected account "reserve" with the shop's rule.
+answers the expected account "reserve" with the shop's rule. It finds no complaints.
 """
 
 import json
@@ -32,7 +32,7 @@ def write_lessons(prompt: str) -> str:
         operations.append(
             {"action": "add", "kind": "strategy", "quote": quote, "text": text, "when": ["damaged parcel"]}
         )
-    return json.dumps({"operations": operations, "lessons": []})
+    return json.dumps({"operations": operations, "lessons": [], "complaints": []})
 
 
 def reply_to(messages: list[Json]) -> str:

@@ -112,6 +112,11 @@ impl Drop for Model {
     }
 }
 
+/// A fleet's site asks which of its users' replies are complaints. No script gets that question.
+fn is_complaint_search(request: &Value) -> bool {
+    request["messages"][1]["content"].as_str().is_some_and(|prompt| prompt.starts_with("REPLIES\n"))
+}
+
 /// Requests on one connection, until it ends.
 fn serve(stream: TcpStream, shared: &Shared) -> Option<()> {
     let mut reader = BufReader::new(stream.try_clone().ok()?);
@@ -145,7 +150,11 @@ fn serve(stream: TcpStream, shared: &Shared) -> Option<()> {
                 while shared.is_thinking.load(Ordering::SeqCst) && !shared.ends.load(Ordering::SeqCst) {
                     thread::sleep(THINKS);
                 }
-                let content = (shared.script.lock().ok()?)(&request);
+                let content = if is_complaint_search(&request) {
+                    json!({"complaints": []}).to_string()
+                } else {
+                    (shared.script.lock().ok()?)(&request)
+                };
                 let message = json!({"role": "assistant", "content": content});
                 json!({"choices": [{"message": message, "finish_reason": "stop"}]}).to_string()
             }

@@ -123,6 +123,9 @@ class Fleet:
         # Its edits of a doubtful routine, and the prompts that have asked for some.
         self.edits: list[Json] = []
         self.doubts: list[str] = []
+        # Its answer when it is asked which replies are complaints, and the prompts that have asked.
+        self.find_complaints: Callable[[str], Json] = lambda _: {"complaints": []}
+        self.searches: list[str] = []
         self.may_answer = threading.Event()
         self.may_answer.set()
         upstream.respond = self.respond
@@ -132,7 +135,10 @@ class Fleet:
             return handler.reply(b'{"id": "writer", "data": [{"id": "writer"}]}')
         prompt = "".join(message["content"] for message in request.json["messages"][1:2])
         answer: list[Json] | str = []
-        if "EXISTING LESSONS" in prompt:
+        if prompt.startswith("REPLIES\n"):
+            self.searches.append(prompt)
+            answer = json.dumps(self.find_complaints(prompt))
+        elif "EXISTING LESSONS" in prompt:
             self.sites[int(request.path.split("/")[1])].prompts.append(prompt)
             self.may_answer.wait(TIMEOUT)
             answer = self.write(prompt)

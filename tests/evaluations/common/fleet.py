@@ -81,10 +81,11 @@ class Fleet:
             return True
         for node in (self.a, self.b):
             jobs = node.memory.request("jobs")
-            if jobs["held_tasks"] and not jobs["waiting"]:
+            is_held = jobs["held_tasks"] or jobs["held_replies"]
+            if is_held and not jobs["waiting"]:
                 # No further grade comes while the fleet settles, and the writer's pause grows with its cases.
                 node.cli("jobs", "retry", "attempts")
-            if jobs["waiting"] or jobs["held_tasks"] or BEHIND_JOBS in (jobs["screening_paused"] or ""):
+            if jobs["waiting"] or is_held or BEHIND_JOBS in (jobs["screening_paused"] or ""):
                 return True
         return bool(self.a.bank()["held_root"] != self.b.bank()["held_root"])
 

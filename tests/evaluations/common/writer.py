@@ -29,6 +29,11 @@ def is_screening(request: Json) -> bool:
     return '"verdicts"' in instructions and '"operations"' not in instructions
 
 
+def is_complaint_search(request: Json) -> bool:
+    """A site asks which of its users' replies are complaints."""
+    return text_of(request["messages"][0]).startswith("Find the complaints")
+
+
 def is_objection(request: Json) -> bool:
     return any(message["role"] == "assistant" for message in request["messages"])
 
@@ -43,7 +48,7 @@ def desk_writers(folder: Path, objections_to: str = WRITER) -> Models:
         closed = threading.Event()
 
         def chat(request: Json) -> Json:
-            if is_screening(request):
+            if is_screening(request) or is_complaint_search(request):
                 # A screener writes no lesson, so its memory cannot improve one.
                 call = Call(SCREENER, None, _render(request))
             else:

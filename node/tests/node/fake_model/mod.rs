@@ -119,6 +119,9 @@ pub fn good_answer(body: &Value) -> String {
     let users = messages.iter().filter(|m| m["role"] == "user");
     let user = users.map(|m| m.get("content").or_else(|| m.pointer("/parts/0/text")).and_then(Value::as_str)).next();
     let user = user.flatten().expect("material");
+    if user.starts_with("REPLIES\n") {
+        return json!({"complaints": []}).to_string();
+    }
     let mut evidence = Vec::new();
     let (mut run, mut step) = (0, 0);
     let mut quoted_of = 0;

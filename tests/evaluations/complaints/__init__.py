@@ -1,0 +1,1 @@
+"""Measures how well, and at what cost, a site finds users' complaints."""
