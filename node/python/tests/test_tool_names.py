@@ -39,7 +39,7 @@ def test_tools_and_labels_reach_another_site_whole_and_customers_numbers_do_not(
     usual = [Call("kb_search", {"query": "fobs"}, ARTICLE), Call("read_page", {}, PAGE), wrapped("read_gauge_6204")]
     last = [
         wrapped("order_gate_fob_5739", pin="5739"),
-        wrapped("reset_gate_code_3318"),
+        Call("run_tool", {"tool": "reset_gate_code_3318"}, "Tool given to user: reset_gate_code_3318"),
         wrapped("mark_green_7731"),
         Call("find_section", {"customer_id": "mark_green_7731"}, "Found."),
         Call("find_section", {"customer_id": 7, "name": "Moorings"}, "Found."),

@@ -80,7 +80,10 @@ impl CustomerWords {
         }
         let steps = sources.steps.iter().flat_map(|step| [&step.action, &step.observation]);
         for text in steps.chain(&sources.tasks).chain([&sources.correction]).map(|text| plain(text)) {
-            for field in fields::identifying(&text).into_iter().filter(|field| field.kind != FieldKind::Name) {
+            for field in fields::identifying(&text) {
+                if field.kind == FieldKind::Name || ends_sentence(&text, field.key) {
+                    continue;
+                }
                 words.ids.insert(field.value.to_lowercase());
                 if field.kind == FieldKind::Person {
                     words.names.extend(segments(field.value).map(str::to_lowercase));
@@ -95,6 +98,13 @@ impl CustomerWords {
         let mut words = pieces(name).filter(|piece| !is_digits(piece));
         self.ids.contains(&name.to_lowercase()) || words.all(|word| self.names.contains(&word.to_lowercase()))
     }
+}
+
+/// Whether what looks like a field's key is only the last word of a sentence, as in "Tool given to user: …".
+fn ends_sentence(text: &str, key: &str) -> bool {
+    let before = text[..range_in(text, key).start].strip_suffix(' ').unwrap_or_default();
+    let is_one_word = key.trim_end().strip_suffix(':').is_some_and(|word| word.chars().all(char::is_lowercase));
+    is_one_word && before.ends_with(char::is_lowercase) && FieldKind::of(key) == Some(FieldKind::Person)
 }
 
 /// The tools that steps call, directly or through a wrapper. A name of one word is left out, since it may be a person's.
