@@ -1,8 +1,8 @@
 //! The text of `mistakes`. Whatever a model, a user or another site wrote is quoted on one line.
 
 use crate::{
-    api::{MistakeCounts, MistakeFix, MistakeInfo, MistakeState, MistakesReport, Question, ReportingSite},
-    cli::words::{ago, author, count, indent, len, one_line, short_id, table},
+    api::{Author, MistakeCounts, MistakeFix, MistakeInfo, MistakeState, MistakesReport, Question, ReportingSite},
+    cli::words::{ago, author, count, indent, len, one_line, short_id, short_node, table},
 };
 
 const NONE_KNOWN: &str = "No mistake is known. One is listed once the writer has read a failed run or its feedback.";
@@ -15,7 +15,7 @@ pub(super) fn list(report: &MistakesReport) -> String {
     let mut parts = vec![heading(report)];
     for (number, mistake) in (1_usize..).zip(&report.mistakes) {
         let label = format!("{number}. ");
-        let mut lines = vec![origin(mistake)];
+        let mut lines = vec![origin(mistake, report)];
         lines.extend(fix_summary(mistake, report));
         lines.push(verdict(mistake));
         parts.push(format!("{label}{}\n{}", title(mistake), indent(&lines.join("\n"), &" ".repeat(label.len()))));
@@ -23,7 +23,7 @@ pub(super) fn list(report: &MistakesReport) -> String {
     parts.extend(section("Questions for you:", report.questions.iter().map(question).collect()));
     parts.extend(section("Feedback that changed nothing:", unused_feedback(report)));
     parts.extend(section("Corrections that have not reached their run:", undelivered(report)));
-    let elsewhere = report.sites.iter().filter(|it| !it.site.own).filter_map(unresolved);
+    let elsewhere = report.sites.iter().filter(|it| !it.site.own).filter_map(|it| unresolved(it, report));
     parts.extend(section("At other sites, where 'folklore mistakes' has the details:", elsewhere.collect()));
     parts.extend(stale_sites(report));
     if !report.mistakes.is_empty() {
@@ -37,11 +37,11 @@ pub(super) fn details(report: &MistakesReport) -> String {
     for mistake in &report.mistakes {
         let mut lines = vec![title(mistake)];
         lines.extend(mistake.other_names.iter().map(|name| format!("Also called {}", quoted(name))));
-        lines.push(origin(mistake));
+        lines.push(origin(mistake, report));
         lines.push(verdict(mistake));
         parts.push(lines.join("\n"));
         parts.extend(mistake.fixes.iter().map(fix_details));
-        parts.push(sites_table(mistake));
+        parts.push(sites_table(mistake, report));
         let runs = mistake.runs.iter().map(|it| {
             let remark = if it.had_fix { "had the fix" } else { "" };
             vec![format!("folklore why {}", one_line(&it.run)), ago(Some(it.at)), remark.to_owned()]
@@ -86,8 +86,8 @@ fn title(mistake: &MistakeInfo) -> String {
     }
 }
 
-fn origin(mistake: &MistakeInfo) -> String {
-    let first = format!("First seen {} at {}", ago(Some(mistake.first_seen)), author(&mistake.first_site));
+fn origin(mistake: &MistakeInfo, report: &MistakesReport) -> String {
+    let first = format!("First seen {} at {}", ago(Some(mistake.first_seen)), site_name(&mistake.first_site, report));
     match mistake.counts.times {
         ..=1 => format!("{first}."),
         times => format!("{first}. Seen in {times} runs, last {}.", ago(Some(mistake.last_seen))),
@@ -146,13 +146,13 @@ fn fix_details(fix: &MistakeFix) -> String {
     format!("Fix, in {}{held} (folklore show {}):\n{}", quoted(&fix.title), short_id(&fix.id), indent(&lines, "  > "))
 }
 
-fn sites_table(mistake: &MistakeInfo) -> String {
+fn sites_table(mistake: &MistakeInfo, report: &MistakesReport) -> String {
     let heading = ["SITE", "MADE IT", "GOT THE FIX", "RUNS WITH IT", "REVIEWED", "BACK WITH IT", "BACK WITHOUT"];
     let mut rows = vec![heading.map(String::from).to_vec()];
     for site in &mistake.sites {
         let counts = site.counts;
         rows.push(vec![
-            author(&site.site),
+            site_name(&site.site, report),
             counts.times.to_string(),
             site.got_fix.map_or_else(|| "not yet".to_owned(), |at| ago(Some(at))),
             counts.runs_with_fix.to_string(),
@@ -206,7 +206,7 @@ fn undelivered(report: &MistakesReport) -> Vec<String> {
 }
 
 /// `None` if nothing is open at the site.
-fn unresolved(site: &ReportingSite) -> Option<String> {
+fn unresolved(site: &ReportingSite, report: &MistakesReport) -> Option<String> {
     let mut parts = Vec::new();
     for (number, noun, rest) in [
         (site.questions, "open question", ""),
@@ -218,16 +218,25 @@ fn unresolved(site: &ReportingSite) -> Option<String> {
             parts.push(format!("{}{rest}", count(number.into(), noun)));
         }
     }
-    if parts.is_empty() { None } else { Some(format!("{}: {}", author(&site.site), parts.join(", "))) }
+    if parts.is_empty() { None } else { Some(format!("{}: {}", site_name(&site.site, report), parts.join(", "))) }
 }
 
 fn stale_sites(report: &MistakesReport) -> Option<String> {
     let describe = |site: &ReportingSite| match site.last_contact {
-        Some(at) => format!("{}, last reached {}", author(&site.site), ago(Some(at))),
-        None => author(&site.site),
+        Some(at) => format!("{}, last reached {}", site_name(&site.site, report), ago(Some(at))),
+        None => site_name(&site.site, report),
     };
     let stale = report.sites.iter().filter(|it| it.stale).map(describe);
     section("Sites that have not reported lately, so these counts may be too low:", stale.collect())
+}
+
+/// Sites that share a name are told apart by their ids.
+fn site_name(site: &Author, report: &MistakesReport) -> String {
+    let is_namesake = |other: &Author| !other.own && other.node != site.node && other.name == site.name;
+    if !site.own && site.name.is_some() && report.sites.iter().any(|it| is_namesake(&it.site)) {
+        return format!("{} ({})", author(site), short_node(&site.node));
+    }
+    author(site)
 }
 
 /// `None` without any line.
