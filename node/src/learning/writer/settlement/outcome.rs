@@ -130,7 +130,11 @@ fn changes_for<'a>(
 
 /// `None` if the writer has named no line of a list.
 fn line_of_fix<'n>(note: &'n Note, finding: &Finding) -> Option<&'n str> {
-    if note.is_routine() { None } else { note.text.lines().find(|line| lines::has_phrase(line, &finding.line)) }
+    if note.is_routine() {
+        return None;
+    }
+    let mut written = note.text.lines().chain(note.refused_lines.iter().map(String::as_str));
+    written.find(|line| lines::has_phrase(line, &finding.line))
 }
 
 fn is_held_by(waiting: &WaitingLesson, hold: &Hold) -> bool {
