@@ -86,15 +86,16 @@ def talking(site: Site) -> Iterator[Talk]:
         yield talk
 
 
-def complaints_in(site: Site, run: Json) -> list[str]:
+def complaints_of(site: Site, name: str) -> list[str]:
+    runs = site.post("runs", all=True)["runs"]
+    [run] = [run for run in runs if run["name"] == name or run["task_key"].startswith(f"{name}.")]
     feedback = site.post("runs/show", id=run["id"])["feedback"]
     return [entry["words"] for entry in feedback if entry["kind"] == "complaint"]
 
 
-def complaints_of(site: Site, name: str) -> list[str]:
-    runs = site.post("runs", all=True)["runs"]
-    [run] = [run for run in runs if run["name"] == name or run["task_key"].startswith(f"{name}.")]
-    return complaints_in(site, run)
+def has_writer_read(site: Site, complaint: str) -> bool:
+    """Whether it has got these words as a complaint, and not only as a step."""
+    return any(re.search(rf"COMPLAINTS ABOUT RUN .*\n.*\n?.*{re.escape(complaint)}", it) for it in site.prompts)
 
 
 def read_replies(fleet: Fleet, site: Site) -> list[list[str]]:
@@ -123,7 +124,7 @@ def test_conversations_share_a_search_within_their_environment_and_are_searched_
             f"REPLIES\n1\n> agent: [refund_payment] It is refunded.\n> user: {THANKS}\n2"
         )
         assert [complaints_of(site, run) for run in ("first", "third", "forger")] == [[], [WRONG], []]
-        assert any(WRONG in prompt for prompt in site.prompts)
+        assert has_writer_read(site, WRONG)
         assert not site.daemon.has_on_disk(b"neighbour Oriel")
 
         talk("first", THANKS, "Nein, it has not arrived.", start=8)
@@ -147,7 +148,7 @@ def test_a_recorded_runs_reply_outlasts_a_crash_and_an_unusable_answer(fleet: Fl
     site.read_held_runs()
     [complaint] = complaints_of(site, "ticket")
     assert complaint.startswith(WRONG)
-    assert any(WRONG in prompt for prompt in site.prompts)
+    assert has_writer_read(site, WRONG)
     assert "greenmeadow7" not in "".join([complaint, *fleet.searches, *site.prompts])
 
 
@@ -171,10 +172,10 @@ def test_an_import_estimates_its_search_and_pays_for_it_once(fleet: Fleet, tmp_p
     assert not fleet.searches
     assert site.daemon.cli(*command)["queued"] == estimated
     site.settle()
+    site.read_held_runs()
     assert [list(replies_in(prompt).values()) for prompt in fleet.searches] == [[THANKS, WRONG]]
-    assert any(WRONG in prompt for prompt in site.prompts)
-    imported = site.post("runs/recent", finished=True)["runs"]
-    assert sorted(complaints_in(site, run) for run in imported) == [[], [WRONG]]
+    assert has_writer_read(site, WRONG)
+    assert not has_writer_read(site, THANKS)
 
     site.daemon.cli(*command)
     assert read_replies(fleet, site) == []
