@@ -137,6 +137,7 @@ impl Fixture {
                 json!({"query": "", "candidates": [taught], "other_banks": "own"}),
                 json!({"query": QUERY, "run": run}),
             ]),
+            "mistakes/answer" => vec![json!({"id": "0123456789ab", "answer": "no"})],
             "context/fill" => vec![json!({"text": "[REDACTED:prompt-1-1-1]", "system_prompt": QUERY})],
             "teach" => in_bank(&[lesson("north"), with(lesson("south"), "supersedes", taught)]),
             "withdraw" | "forget" | "hook/approve" | "review/discard" => each(json!({}), "id", &ids),
