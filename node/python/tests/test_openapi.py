@@ -126,6 +126,7 @@ def test_successful_responses_match_their_schemas(daemon: Daemon, peer: Daemon) 
     call("token/revoke", name="agent")
     call("bank/invite", bank="team", name="ci", expires_in_seconds=60)
     assert call("bank/members", bank="team")["invitations"]
+    assert call("bank/member", node=call("status")["node"])["site"]["own"]
     call("bank/revoke", invitation="ci")
     call("block", peer=peer.cli("status")["node"], blocked=True)
     call("withdraw", id=lesson)
