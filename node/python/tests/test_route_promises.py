@@ -152,3 +152,28 @@ def test_staging_beside_production_has_its_own_run_grade_and_lessons(route: str,
         assert (HINT in given[0]) == (route != "OTLP")
         wait_for(lambda: rule in staging_memory.context(damaged.task).text, "staging's rule")
         assert rule not in production_memory.context(damaged.task).text
+
+
+def test_a_run_is_found_by_its_lessons_and_by_feedback_that_comes_after_a_search(route: str, site: Site) -> None:
+    with site.memory() as memory:
+        memory.note(HINT, when=["low tide"], decision=True)
+    shown, _ = play(route, site, job("found", Call("click", {}, "It is low tide.")))
+    run = shown["run"]["id"]
+    [lesson] = site.daemon.cli("list")["lessons"]
+
+    def found(**filters: object) -> list[str]:
+        with site.memory() as memory:
+            while (page := memory.request("runs/recent", {"finished": True, **filters}))["partial"]:
+                pass
+        return [it["id"] for it in page["runs"]]
+
+    assert found(text="mooring") == found(feedback="") == []
+    site.daemon.cli("end", run, "--outcome", "failure", "--correction", "Check the mooring first.")
+    assert found(text="mooring tide") == found(feedback="MOORING") == [run]
+    assert found(feedback="tide") == []
+    restart(site.daemon)
+    assert site.daemon.cli("runs", "--feedback")["feedback"][run][-1] == "correction: Check the mooring first."
+    with_lesson = [] if route == "OTLP" else [run]
+    assert found(lesson=lesson["id"]) == with_lesson
+    counts = site.daemon.cli("show", lesson["id"])["trail"]["runs_here"]["given"]
+    assert counts == {"runs": len(with_lesson), "graded": len(with_lesson), "passed": 0}

@@ -59,7 +59,7 @@ export function RunFilterBar({ filters, projects, hasControl }: Props) {
       <label>
         Feedback
         <select value={filters.feedback ?? ""} onChange={(event) => apply({ feedback: event.currentTarget.value })}>
-          <option value="">With or without</option>
+          <option value="">Any</option>
           <option value="any">Found at fault</option>
         </select>
       </label>
