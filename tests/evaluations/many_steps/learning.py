@@ -63,7 +63,7 @@ def learn(
             logger.info("the link is healed; waiting until the sites agree")
             if len(names) > 1:
                 sites.await_agreement()
-            questions = {node: node.memory.request("mistakes/questions", {})["questions"] for node in sites.nodes}
+            questions = {node: node.memory.request("mistakes/questions")["questions"] for node in sites.nodes}
             if confirms:
                 _confirm(questions)
                 sites.await_agreement()
