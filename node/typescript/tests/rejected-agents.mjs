@@ -37,7 +37,10 @@ async function vercel({ task, reason, staffApproves, url, headers }) {
   for (const part of first.content) {
     if (part.type === "tool-approval-request") {
       const { approvalId } = part;
-      messages.push({ role: "tool", content: [{ type: "tool-approval-response", approvalId, approved: false, reason }] });
+      messages.push({
+        role: "tool",
+        content: [{ type: "tool-approval-response", approvalId, approved: false, reason }],
+      });
     }
   }
   await generate({ ...options, messages });
