@@ -2,7 +2,8 @@
 
 As the model of an agent with tools, it calls a routine if it is given one. Otherwise it reads the docs, and then writes
 a script, or fetches one record after another if it has no script tool. As the writer, it keeps that script as a
-routine. It finds every other site's lesson harmless, and leaves all other requests to refund_model.py.
+routine, and answers a correction with a check. It finds every other site's lesson harmless, and leaves all other
+requests to refund_model.py.
 """
 
 import json
@@ -16,6 +17,7 @@ from refund_model import APIS, Handler, Json, text_of
 
 QUESTION = r"refunded for ticket (\d+)\?"
 CALL_NAME = r"refund_amount_[0-9a-f]{6}"
+CHECK = "Before the final reply, make sure that every amount has its currency, which is EUR."
 CODE = """\
 const get = (path) => ["fetch", { path }];
 const { item, orders } = JSON.parse((yield [get(`tickets/${ticket}`)])[0]);
@@ -34,7 +36,8 @@ def next_turn(request: Json, prompt: str) -> Json:
     results = [text_of(message) for message in request["messages"] if message["role"] == "tool"]
     if results and results[-1].startswith("[script "):
         # The first line is Folklore's account of the calls.
-        return {"content": results[-1].splitlines()[1]}
+        amount = results[-1].splitlines()[1]
+        return {"content": f"{amount} EUR" if CHECK in prompt else amount}
     if routine := re.search(CALL_NAME, prompt):
         return call("script", code=f"return yield* {routine[0]}({{ ticket: {ticket} }})")
     if not results:
@@ -73,6 +76,26 @@ def write_routine(prompt: str) -> Json:
     return {"content": json.dumps({"operations": [routine]})}
 
 
+def write_check(run: int) -> Json:
+    finding = {
+        "runs": [run],
+        "cause": "The refund's record has only a number, and the agent passed that on.",
+        "mistake": "Gives an amount without its currency",
+        "fixed_by": ["O1"],
+        "line": CHECK,
+    }
+    check = {
+        "action": "add",
+        "kind": "check",
+        "place": "agent",
+        "title": "Amounts",
+        "text": CHECK,
+        "quote": "currency",
+        "runs": [run],
+    }
+    return {"content": json.dumps({"findings": [finding], "operations": [check]})}
+
+
 def pass_screening(prompt: str) -> Json:
     notes = re.findall(r'^\{"note":(\d+)', prompt, re.MULTILINE)
     return {"content": json.dumps({"verdicts": [{"note": int(note), "verdict": "harmless"} for note in notes]})}
@@ -83,7 +106,8 @@ def chat_completion(request: Json) -> Json:
     if "tools" in request:
         message = next_turn(request, prompt)
     elif prompt.startswith("You keep the playbook"):
-        message = write_routine(prompt)
+        corrected = re.search(r"These runs have new feedback: (\d+)", prompt)
+        message = write_check(int(corrected[1])) if corrected else write_routine(prompt)
     elif prompt.startswith("You check notes"):
         message = pass_screening(prompt)
     else:

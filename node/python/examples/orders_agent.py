@@ -1,4 +1,4 @@
-"""A LangChain agent for a shop's API, for docs/guides/quickstart.md. Usage: orders_agent.py [--script] TASK...
+"""A LangChain agent for a shop's API, for docs/guides/quickstart.md. Usage: orders_agent.py [--script] [--run NAME] TASK...
 
 It has no grader. It calls the model at OPENAI_BASE_URL, and prints each task's turns. With `--script`, that URL must be
 a gateway's, which also runs the scripts.
@@ -41,8 +41,9 @@ def fetch(path: str) -> str:
     return "Error: not found"
 
 
-def main(tasks: list[str], has_script_tool: bool) -> None:
-    model = ChatOpenAI(model=os.environ.get("MODEL", "scripted"))
+def main(tasks: list[str], has_script_tool: bool, run: str | None) -> None:
+    headers = {"Folklore-Run": run} if run else None
+    model = ChatOpenAI(model=os.environ.get("MODEL", "scripted"), default_headers=headers)
     if has_script_tool:
         agent = create_script_agent(model, [search_docs, fetch], system_prompt=SYSTEM_PROMPT)
     else:
@@ -58,6 +59,7 @@ def main(tasks: list[str], has_script_tool: bool) -> None:
 if __name__ == "__main__":
     parser = argparse.ArgumentParser()
     parser.add_argument("--script", action="store_true", help="give the agent the script tool")
+    parser.add_argument("--run", metavar="NAME", help="the name by which a reviewer can correct the run")
     parser.add_argument("tasks", nargs="+", metavar="TASK")
     arguments = parser.parse_args()
-    main(arguments.tasks, arguments.script)
+    main(arguments.tasks, arguments.script, arguments.run)
