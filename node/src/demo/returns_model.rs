@@ -13,7 +13,7 @@ pub(super) const CHECK: &str =
 
 /// `None` for a request of another scene.
 pub(super) fn respond(request: &Value, prompt: &str) -> Option<Value> {
-    if !prompt.contains(GET_ORDER) {
+    if !request.to_string().contains(GET_ORDER) {
         None
     } else if request.get("tools").is_some() {
         next_turn(request, prompt)
