@@ -11,6 +11,7 @@ use crate::learning::{
 };
 
 const FINDINGS: &str = include_str!("../prompts/findings.txt");
+const FINDINGS_OF_CHECKS: &str = include_str!("../prompts/findings_of_checks.txt");
 const COMPLAINTS: &str = include_str!("../prompts/complaints.txt");
 const SAME_MISTAKES: &str = include_str!("../prompts/same_mistakes.txt");
 /// The room for the changes that wait for an answer.
@@ -25,6 +26,9 @@ impl Reflection {
         let runs = self.runs_with_feedback();
         let mut text = format!("\n{}{}", self.known_mistakes(&runs), self.earlier_questions(&runs));
         text += &format!("FEEDBACK\nThese runs have new feedback: {}.\n{FINDINGS}", numbers(runs.iter()));
+        if self.writes_checks() {
+            text += FINDINGS_OF_CHECKS;
+        }
         if runs.iter().any(|run| !run.grade.complaints.is_empty()) {
             text += COMPLAINTS;
         }
@@ -40,17 +44,13 @@ impl Reflection {
             return Vec::new();
         }
         let text = || json!({"type": "string"});
-        let finding = object([
-            ("runs", list_of("integer")),
-            ("cause", text()),
-            ("mistake", text()),
-            ("fixed_by", list_of("string")),
-            ("line", text()),
-            ("conflict", json!({"type": "boolean"})),
-            ("question", text()),
-            ("evidence", text()),
-        ]);
-        let mut fields = vec![("findings", json!({"type": "array", "items": finding}))];
+        let mut finding =
+            vec![("runs", list_of("integer")), ("cause", text()), ("mistake", text()), ("fixed_by", list_of("string"))];
+        if self.writes_checks() {
+            finding.extend([("line", text()), ("evidence", text()), ("conflict", json!({"type": "boolean"}))]);
+        }
+        finding.push(("question", text()));
+        let mut fields = vec![("findings", json!({"type": "array", "items": object(finding)}))];
         if self.may_join_mistakes() {
             fields.push(("same", json!({"type": "array", "items": list_of("string")})));
         }

@@ -88,7 +88,7 @@ impl<'a> StatedFindings<'a> {
             lessons: lessons.filter(|known| known.is_shown).map(|known| known.id).collect(),
             retired: Vec::new(),
             line: lines::body(&text(&value["line"], usize::MAX)).to_owned(),
-            is_conflict: value["conflict"] == true || value["conflict"] == "true",
+            is_conflict: self.shown.writes_checks() && (value["conflict"] == true || value["conflict"] == "true"),
             question: text(&value["question"], TEXT_BYTES),
             backing,
         });

@@ -87,14 +87,18 @@ impl Reflection {
         runs
     }
 
+    /// Whether it is about a playbook. A rule for single decisions exists to say where the graders differ from the agent's
+    /// instructions, so it never waits for that.
+    pub(crate) fn writes_checks(&self) -> bool {
+        self.form().lesson_shape == LessonShape::List
+    }
+
     /// A decision that is only marked wrong shows no cause, and a table of past cases has no agent's mistakes.
     pub(crate) fn asks_for_findings(&self) -> bool {
         let form = self.form();
         let is_history = self.input.source.is_history();
         let shows_mistake = |run: &RunRef<'_>| {
-            form.lesson_shape == LessonShape::List
-                || run.needs_reply()
-                || (run.grade.correction.is_some() && !is_history)
+            self.writes_checks() || run.needs_reply() || (run.grade.correction.is_some() && !is_history)
         };
         form.has_field("runs") && self.runs_with_feedback().iter().any(shows_mistake)
     }
