@@ -226,6 +226,9 @@ class Recording:
             choice = {"message": reply, "finish_reason": "tool_calls" if "tool_calls" in reply else "stop"}
             return handler.reply(json.dumps({"id": secrets.token_hex(8), "choices": [choice]}).encode())
         messages = body.pop("messages")
+        # A search for complaints runs beside the writer's call, so it has no fixed place in a recording.
+        if messages[1]["content"].startswith("REPLIES\n"):
+            return handler.reply(json.dumps(chat("id", None, '{"complaints": []}')[0]).encode())
         answer = self._answer(messages)
         self._note_request(messages, body, answer)
         self.may_answer.wait(TIMEOUT)
