@@ -172,9 +172,9 @@ def test_a_grade_waits_for_the_answer_that_a_stopped_replica_has_on_disk(cluster
     wait_for(lambda: "warning" not in Agent("labelled").grade(third.url, "success"), "the successor's report")
     assert [agent.grade(it.url, correction=CORRECTION)["queued"] for it in (third, first, second)] == [1, 0, 0]
     assert runs_of(cluster.site, "job") == [("failure", 2)]
-    after_last_step = corrected_run(cluster.site).split("turn 1")[1]
+    after_last_step = corrected_run(cluster.site).split("> turn 1")[1]
     assert ANSWER in after_last_step
-    assert "look up" not in after_last_step
+    assert "> look up" not in after_last_step
 
 
 def test_steps_that_die_in_a_gateways_memory_are_warned_of(cluster: Cluster) -> None:

@@ -259,11 +259,8 @@ def test_a_reused_name_means_the_run_that_has_just_finished_or_else_is_refused(f
     assert [outcomes(site, "apart") for site in fleet.sites] == [["unknown"], ["failure"]]
 
     # No run has just finished once the idle time is over.
-    other.daemon.stop()
-    with (other.daemon.home / "folklore.toml").open("a") as settings:
-        settings.write("\n[hooks]\nidle_seconds = 1\n")
     owner.daemon.stop()
-    other.daemon.start()
+    other.daemon.restart_with_edit("[hooks]\n", "[hooks]\nidle_seconds = 1\n")
     keep(other, "late", "Refund all.")
     owner.daemon.start()
     await_delivery(other)
