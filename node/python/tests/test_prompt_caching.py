@@ -99,7 +99,8 @@ def yard(fleet: Fleet) -> Iterator[Yard]:
 
 def learn(fleet: Fleet, yard: Yard, task: str, advice: str, subject: str) -> None:
     fleet.write = lambda _: [rule(advice, advice, title=subject, when=[subject])]
-    yard.work(task, outcome="failure", correction=advice)
+    # With a right answer the run is a decision, and teaches a rule beside the playbook.
+    yard.work(task, outcome="failure", correction=advice, expected="Ask the office.")
     yard.site.read_held_runs()
     fleet.write = lambda _: []
 
