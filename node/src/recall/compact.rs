@@ -21,7 +21,7 @@ use folklore_protocol::{
     canonical::{Lines, normalise},
 };
 
-use super::{rules::CHECK_TAG, triggers};
+use super::triggers;
 use crate::{
     api::{Reliance, SHORT_ID_CHARS, short_id},
     environment::environment_of,
@@ -73,6 +73,8 @@ pub(super) const FROM_ONE_RUN: &str = "From one run.";
 pub(crate) const GUESS_TAG: &str = "guess";
 /// Marks a lesson for one subject that a model wrote from imported right answers, and from no correction.
 pub(crate) const PAST_CASES_TAG: &str = "past-cases";
+/// Marks a part of a playbook that was written to prevent a mistake. No other part takes its room.
+pub(crate) const CHECK_TAG: &str = "playbook-check";
 const DAY_SECONDS: u64 = 24 * 3600;
 
 /// Whose lessons a block has, in the order of the blocks.

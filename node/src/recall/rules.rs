@@ -7,6 +7,7 @@ use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonId, Record, State};
 use folklore_store::example::agent::may_be_same;
 
+pub(crate) use super::compact::CHECK_TAG;
 use super::{
     Candidate, Library, Recipients,
     results::{TIDY_AUTHOR, may_be_persons_word},
@@ -15,8 +16,6 @@ pub(crate) use crate::privacy::sanitize::PLAYBOOK_TAG;
 use crate::{banks::shards::Shards, privacy::sanitize::is_automatic, scope::PLACED_TAG};
 
 pub(crate) const RULE_TAG: &str = "from-runs";
-/// Marks a part of a playbook that was written to prevent a mistake. No other part takes its room.
-pub(crate) const CHECK_TAG: &str = "playbook-check";
 /// Marks a rule that replaces several.
 pub(crate) const MERGED_TAG: &str = "merged";
 /// Marks a rule whose site disputes another site's version.

@@ -9,7 +9,7 @@ use std::{
 use axum::http::{HeaderMap, header, request::Parts};
 use parking_lot::Mutex;
 
-use super::{daemon_watch::DaemonWatch, error::GatewayError, labels::take_header};
+use super::{daemon_watch::DaemonWatch, error::GatewayError, headers::take_header};
 use crate::interfaces::hooks::Relay;
 
 /// After this time a token is checked again in the background.

@@ -1,9 +1,9 @@
 //! The optional `Folklore-` request headers.
 
-use axum::http::{HeaderMap, HeaderValue};
+use axum::http::HeaderMap;
 use folklore_protocol::Outcome;
 
-use super::{error::GatewayError, history::hash, rejections::Rejections};
+use super::{error::GatewayError, headers::take_header, history::hash, rejections::Rejections};
 use crate::{api::parse_outcome, environment};
 
 const MAX_NAME_BYTES: usize = 200;
@@ -27,12 +27,6 @@ pub(super) struct Labels {
     /// The hash of the caller's Folklore token and its environment. A history that is replayed in another environment
     /// must not continue the original.
     caller: blake3::Hash,
-}
-
-/// Removes a header and its alias with `X-`. Routers such as LiteLLM pass on only headers with that prefix.
-pub(super) fn take_header(headers: &mut HeaderMap, name: &str) -> Option<HeaderValue> {
-    let values = [headers.remove(name), headers.remove(format!("x-{name}"))];
-    values.into_iter().flatten().find(|value| !value.is_empty())
 }
 
 impl Labels {

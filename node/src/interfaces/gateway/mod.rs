@@ -54,6 +54,7 @@ mod exchange;
 mod follow;
 mod gemini;
 mod grading;
+mod headers;
 mod history;
 mod hosted;
 mod interactions;

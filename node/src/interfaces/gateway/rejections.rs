@@ -3,7 +3,7 @@
 use axum::http::HeaderMap;
 use folklore_formats::turns::ToolResult;
 
-use super::{error::GatewayError, labels::take_header};
+use super::{error::GatewayError, headers::take_header};
 use crate::api::Approver;
 
 const STAFF_HEADER: &str = "Folklore-Staff-Approves";

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures::future::try_join_all;
 
-use super::{Grades, sending::Missing, whole_run::MAX_PAUSE_MS};
+use super::{Grades, sending::Missing};
 use crate::{
     api::{ApiResult, Grade, SEVERAL_RUNS, TimeMs},
     banks::{
@@ -19,6 +19,8 @@ use crate::{
     memory::run_names::Asker,
 };
 
+/// Another member's run of the same name is an earlier run if it has been idle for this much longer.
+pub(super) const MAX_PAUSE_MS: u64 = 30 * 60 * 1_000;
 /// The runs that a message lists.
 const MAX_SHOWN: usize = 5;
 /// The length of a digest in hex, which is the longest id.

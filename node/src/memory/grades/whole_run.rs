@@ -6,7 +6,7 @@ use folklore_protocol::BankId;
 
 use super::{
     Grades,
-    candidates::Candidate,
+    candidates::{Candidate, MAX_PAUSE_MS},
     receiving::UNRECORDED_AGE_MS,
     sending::{Holder, SEARCH_TIMEOUT, Search},
 };
@@ -30,8 +30,6 @@ pub(super) const STILL_QUEUED: &str =
     "the grade was not stored, because a gateway may still have steps of its run: try again";
 /// The wait for other members if the run looks complete here.
 pub(super) const SHORT_SEARCH: Duration = Duration::from_secs(1);
-/// Another member's run of the same name is an earlier run if it has been idle for this much longer.
-pub(super) const MAX_PAUSE_MS: u64 = 30 * 60 * 1_000;
 /// Every member works for each question, so a larger fleet is not asked about a pass of a run that looks complete.
 const MAX_ASKED_ABOUT_PASS: usize = 32;
 

@@ -8,7 +8,7 @@ use super::{
     scan::{Syntax, is_labelled_id, scan},
     shape::is_wording,
     span::{Reason, Span},
-    tool_names::has_form_of_tool,
+    tool_form::has_form_of_tool,
 };
 
 /// Marks a lesson that keeps a doubtful value on purpose: its project's tracked source has the value, its bank removes

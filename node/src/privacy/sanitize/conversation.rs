@@ -30,7 +30,7 @@ use super::{
     steps::proposals,
     strictness::Strictness,
     text::unescape,
-    tool_names::has_form_of_tool,
+    tool_form::has_form_of_tool,
     word_ranges::identifier_around,
     words::is_digits,
 };

@@ -53,6 +53,7 @@ mod terms;
 #[cfg(test)]
 mod tests;
 mod text;
+mod tool_form;
 mod tool_names;
 mod usage;
 mod vocabulary;

@@ -30,7 +30,7 @@ pub(super) use self::{
 use super::{
     span::{Reason, Span, disjoint},
     text::unescape_with_offsets,
-    tool_names::is_given_as_tool,
+    tool_form::is_given_as_tool,
 };
 
 /// The texts of about a hundred short runs.

@@ -14,7 +14,7 @@ use crate::privacy::sanitize::{
     span::Reason,
     terms::{is_algorithm, is_term},
     text::{MAX_VALUE_BYTES, head, is_variable_name, quotation, range_in, trim_punctuation},
-    tool_names::has_form_of_tool,
+    tool_form::has_form_of_tool,
     words::{among, is_digits, is_function_word, is_listed, pieces, segments},
 };
 
