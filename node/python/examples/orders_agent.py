@@ -1,4 +1,6 @@
-"""A LangChain agent for a shop's API, for docs/guides/quickstart.md. Usage: orders_agent.py [--script] [--run NAME] TASK...
+"""A LangChain agent for a shop's API, for docs/guides/quickstart.md.
+
+Usage: orders_agent.py [--script] [--run NAME] TASK...
 
 It has no grader. It calls the model at OPENAI_BASE_URL, and prints each task's turns. With `--script`, that URL must be
 a gateway's, which also runs the scripts.
