@@ -32,7 +32,8 @@ impl Lessons {
     pub fn of_peer(&self, request: &api::PeerLessonsRequest) -> ApiResult<api::PeerLessons> {
         let bank = self.banks.resolve(request.bank.as_deref())?;
         let member = parse_node_id(&request.node)?;
-        if !self.banks.catalogue.authors(&bank.id).contains_key(&member)
+        if member != self.banks.me
+            && !self.banks.catalogue.authors(&bank.id).contains_key(&member)
             && self.banks.roster(&bank).roles().all(|(key, _)| *key != member)
         {
             return Err(ApiError::not_found(
