@@ -49,4 +49,5 @@ async function vercel({ task, reason, staffApproves, url, headers }) {
 /** @type {unknown} */
 const argument = JSON.parse(process.argv[2] ?? "");
 const ticket = /** @type {Ticket} */ (argument);
-await { library, vercel }[ticket.agent](ticket);
+const agents = { library, vercel };
+await agents[ticket.agent](ticket);
