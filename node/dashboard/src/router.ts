@@ -16,6 +16,11 @@ export function replaceRoute(target: string): void {
   route.set(parse());
 }
 
+/** Does nothing if the user has just chosen another view, whose `hashchange` is still on its way. */
+export function redirectFrom(view: string, target: string): void {
+  if (parse().view === view) replaceRoute(target);
+}
+
 export function href(path: string, params: Record<string, string | number | null | undefined> = {}): string {
   const query = new URLSearchParams();
   for (const [name, value] of Object.entries(params)) {

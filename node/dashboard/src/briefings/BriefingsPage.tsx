@@ -1,7 +1,7 @@
 import { useLayoutEffect } from "preact/hooks";
 import { may } from "../api/session";
 import { useQuery } from "../api/useQuery";
-import { href, replaceRoute } from "../router";
+import { href, redirectFrom } from "../router";
 import { HowToConnect } from "../shell/HowToConnect";
 import { Card } from "../ui/Card";
 import { Empty } from "../ui/Empty";
@@ -31,7 +31,7 @@ function Projects({ project: chosen, agent, task }: Omit<Choice, "project"> & { 
   const latest = query.data?.[0];
   // Activity in another project must not switch the view.
   useLayoutEffect(() => {
-    if (latest && !chosen) replaceRoute(href("briefings", { project: latest, task }));
+    if (latest && !chosen) redirectFrom("briefings", href("briefings", { project: latest, task }));
   }, [latest, chosen, task]);
   return (
     <Loaded query={query}>

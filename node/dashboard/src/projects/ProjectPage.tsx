@@ -4,7 +4,7 @@ import type { ProjectSummary } from "../api/types";
 import { useQuery } from "../api/useQuery";
 import { plural } from "../format";
 import { NO_PROJECT } from "../lessons/filters";
-import { projectHref } from "../router";
+import { projectHref, redirectFrom } from "../router";
 import { HowToConnect } from "../shell/HowToConnect";
 import { Card } from "../ui/Card";
 import { Empty } from "../ui/Empty";
@@ -20,7 +20,7 @@ export function ProjectPage({ params }: { params: URLSearchParams }) {
   const first = query.loading ? undefined : projects[0];
   // Activity in another project must not switch the view.
   useLayoutEffect(() => {
-    if (!chosen && first) location.replace(linkTo(first));
+    if (!chosen && first) redirectFrom("projects", linkTo(first));
   }, [chosen, first]);
 
   if (!chosen) {

@@ -1,6 +1,6 @@
 import { ApiError, call } from "../api/client";
 import { endSession, session, signedOutReason } from "../api/session";
-import { href, replaceRoute } from "../router";
+import { href, redirectFrom } from "../router";
 import { Store } from "../store";
 
 const LANDING_TIMEOUT_MS = 10_000;
@@ -15,7 +15,7 @@ export async function redeemLink(): Promise<void> {
   signingIn.set(true);
   try {
     session.set(await call("ui/login", {}, { token: code }));
-    if (await isFleet()) replaceRoute(href("projects"));
+    if (await isFleet()) redirectFrom("", href("projects"));
   } catch (error) {
     signedOutReason.set(
       error instanceof ApiError ? "This link has expired or was already used." : "The daemon did not answer.",
