@@ -29,14 +29,15 @@ const EXEMPT: &[(&str, &str)] = &[
     ("hooks/gateway-*", "only a gateway has one, and it checks each message as it reads it"),
     ("hooks/standby", "only a gateway writes it, and a damaged file is deleted when it is read"),
     ("scripts", "a file lasts until its step arrives, and its cipher detects damage"),
-    ("hooks/grades", "only a site that is cut off has one, and `test_waiting_grades.py` damages it"),
-    ("hooks/mistakes.jsonl", "only a writer with findings has one, and `test_mistakes.py` damages it"),
     ("daemon.json", "each start rewrites it"),
     ("*.tmp", "it exists only during a write"),
     ("replaced-*", "the node never reads it"),
 ];
 /// The first paths of the rows whose files a start moves elsewhere. The tests of those migrations damage them.
 const MIGRATED: [&str; 2] = ["network.json", "episodes/attempts"];
+/// Those of the rows that need a cut link or a writer's findings. `test_waiting_grades.py` and `test_mistakes.py` damage
+/// their files.
+const OF_FLEETS: [&str; 2] = ["hooks/grades", "hooks/mistakes.jsonl"];
 const REPAIRABLE: [&str; 4] = ["document", "log", "appended-log", "journal"];
 
 #[derive(Debug, Clone, Copy)]
@@ -97,8 +98,9 @@ fn assert_each_is_present_or_exempt(rows: &[Row]) {
         assert!(is_unchecked, "{path} is exempt because {reason}, but the table has no such unchecked row");
     }
     for row in rows.iter().filter(|row| row.names.is_empty()) {
-        let is_exempt =
-            MIGRATED.contains(&row.patterns[0].as_str()) || EXEMPT.iter().any(|(path, _)| row.patterns[0] == *path);
+        let first = row.patterns[0].as_str();
+        let is_damaged_elsewhere = MIGRATED.contains(&first) || OF_FLEETS.contains(&first);
+        let is_exempt = is_damaged_elsewhere || EXEMPT.iter().any(|(path, _)| first == *path);
         assert!(is_exempt, "have `well_used` write {:?}, or give a reason in `EXEMPT`", row.patterns);
     }
 }
