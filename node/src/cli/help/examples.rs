@@ -149,6 +149,12 @@ const EXAMPLES: &[(&str, &str)] = &[
         folklore mistakes answer 3f9c1a7be204 yes
         folklore mistakes --agent billing --environment staging",
     ),
+    (
+        "mistakes answer",
+        r#"folklore mistakes answer 3f9c1a7be204 yes
+        # Words become a correction of the question's run
+        folklore mistakes answer 3f9c1a7be204 "Refund a gift as store credit.""#,
+    ),
     ("stats", "folklore stats --bank fleet --days 7"),
     (
         "bank",
