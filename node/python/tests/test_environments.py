@@ -73,6 +73,7 @@ def state_of(site: Site, lesson_id: str) -> Json:
     shown: Json = site.post("show", id=lesson_id)
     trail = shown["trail"]
     del trail["given"]
+    del trail["runs_here"]["in_other_environments"]
     trail["notes"] = [note for note in trail["notes"] if not note.startswith("This node has given it")]
     return shown
 
@@ -132,6 +133,7 @@ def test_the_writer_of_staging_changes_nothing_in_production(fleet: Fleet, site:
     work_in_staging(yard)
     assert "L1 (production's)" in site.prompts[1]
     assert state_of(site, shared) == before
+    assert site.post("show", id=shared)["trail"]["runs_here"]["in_other_environments"] == 2
     assert projects_of_lessons(site) == ([PROJECT, STAGING] if action == "copy" else [PROJECT])
 
 
