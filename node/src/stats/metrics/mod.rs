@@ -481,7 +481,8 @@ mod tests {
         let of_state = ["peers", "routes", "records", "records_wanted", "limit_hits", "frame_bytes"];
         // These need a whole node, and are tested with one.
         let of_node = |family: &str| {
-            ["induction_", "agent_", "control_", "model_", "saved_"].iter().any(|start| family.starts_with(start))
+            let starts = ["induction_", "agent_", "control_", "model_", "saved_", "mistake", "feedback_"];
+            starts.iter().any(|start| family.starts_with(start))
         };
         for family in families.filter(|f| !of_state.contains(f) && !of_node(f)) {
             assert!(acts.iter().any(|(series, _)| series.starts_with(&format!("folklore_{family}"))), "{family}");
