@@ -26,7 +26,7 @@ pub(crate) struct FeedbackContext {
 pub(crate) struct HeldText {
     /// Its id among the waiting lessons.
     pub id: LessonId,
-    /// Its lines that no agent gets yet.
+    /// Its new lines, which the writer must not write again. Empty if it waits only for private words.
     pub lines: Vec<String>,
 }
 

@@ -59,6 +59,10 @@ impl LessonWriter {
 }
 
 fn held_text(shown: &Reflection, waiting: &WaitingLesson) -> HeldText {
+    // A draft that waits only for its private words may be written again without them.
+    if waiting.concern.is_none() {
+        return HeldText { id: waiting.id(), lines: Vec::new() };
+    }
     let known = Vec::from_iter(shown.known.iter().flat_map(|known| known.content.lines()).map(lines::body));
     let new = waiting.fields.content.lines().filter(|line| !known.contains(&lines::body(line)));
     HeldText { id: waiting.id(), lines: new.map(String::from).collect() }
