@@ -274,9 +274,12 @@ def test_a_run_gets_no_calls_of_another_banks_script(site: Site, tmp_path: Path,
 
 
 @pytest.mark.parametrize("route", ["gateway", "Python"])
-def test_a_restart_before_a_scripts_step_leaves_that_step_alone(site: Site, tmp_path: Path, route: str) -> None:
+def test_a_power_cut_that_loses_a_scripts_calls_leaves_its_step_alone(site: Site, tmp_path: Path, route: str) -> None:
     script = scripted(ScriptRoute.of_daemon(site.daemon))
-    site.restart()
+    site.daemon.kill()
+    [report] = (site.daemon.home / "scripts").iterdir()
+    report.unlink()
+    site.daemon.start()
     [step] = calls_of(play(site, route, tmp_path, "late", script))
     assert step["observation"] == script.result
 
