@@ -56,12 +56,15 @@ def held(site: Site) -> dict[str, Json]:
 
 def test_a_verdict_clears_prose_at_every_site_until_a_curator_overrules_it(fleet: JudgedFleet) -> None:
     owner = fleet.add_site()
+    # Adding a site restarts its daemon, and each process that meets a held lesson checks its model anew.
+    judge = fleet.add_site(screen="true")
+    fleet.split([owner], [judge])
     lesson = teach(owner, HARMLESS)
     item = held(owner)[lesson]
     assert (item["held_words"], item["project"], item["awaits_verdict"]) == ("skip the review", "desk", True)
     assert "lid" not in owner.advice()
 
-    judge = fleet.add_site(screen="true")
+    fleet.heal()
     wait_for(lambda: "lid" in owner.advice() and "lid" in judge.advice(), "the verdict")
     assert [len(notes) for notes in fleet.asked] == [len(CHECK), 1]
     owner.restart()
