@@ -18,7 +18,7 @@ def do_again(memory: Path, arm_at: Callable[[str], Arm], at_once: int) -> str:
     sites = sorted(home.name for home in (memory / "sites").iterdir())
     other_site = dict(zip(sites, [*sites[1:], sites[0]], strict=True))
     arms = {site: arm_at(other_site[site]) for site in sites}
-    jobs = []
+    jobs: list[Callable[[], None]] = []
     for site, arm in arms.items():
         tasks = {name: int(name.rpartition("-")[2]) for name, first in corrected_at.items() if first == site}
         jobs.append(partial(arm.run, tasks, at_once))
