@@ -145,7 +145,9 @@ impl Committer {
             }
             let ids = input.ids();
             let is_outdated = |it: &WaitingLesson| self.mode.runs_behind(it).iter().any(|id| ids.contains(id));
-            self.ingest.waiting().remove_all(|it| is_outdated(it) && !input.job.feedback.holds(&it.id()))?;
+            // A draft that waits only for its private words goes with the correction that it came from.
+            let awaits_answer = |it: &WaitingLesson| it.concern.is_some() && input.job.feedback.holds(&it.id());
+            self.ingest.waiting().remove_all(|it| is_outdated(it) && !awaits_answer(it))?;
         }
         let mut applied = Applied::default();
         let mut retirements = Vec::new();
