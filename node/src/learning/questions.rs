@@ -10,7 +10,7 @@ use folklore_store::run::digest_hex;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-use super::source_id::SourceId;
+use super::{ingest::WaitingLesson, source_id::SourceId};
 use crate::{activity, api::ApiResult, config::private_files as files, integrity, mistakes::MistakeId};
 
 /// The directory in a home.
@@ -25,6 +25,8 @@ const ID_DIGITS: usize = 12;
 pub(crate) enum Topic {
     /// The writer has asked it.
     Doubt,
+    /// A fix waits, and the writer has asked nothing about it.
+    HeldFix,
     /// Only a user says that the run went wrong.
     Complaint,
     /// The team's feedback has changed nothing.
@@ -82,6 +84,15 @@ impl Question {
 
     pub fn is_open(&self) -> bool {
         self.answer.is_none()
+    }
+
+    pub fn holds_any(&self, waiting: &[WaitingLesson]) -> bool {
+        !self.held.is_empty() && waiting.iter().any(|lesson| self.held.contains(&lesson.id()))
+    }
+
+    /// Whether it only asks about changes that no longer wait. The writer's own question makes sense without them.
+    pub fn is_obsolete(&self, waiting: &[WaitingLesson]) -> bool {
+        self.topic != Topic::Doubt && !self.held.is_empty() && !self.holds_any(waiting)
     }
 
     /// Whether it has nothing that a yes would confirm.

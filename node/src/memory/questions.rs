@@ -9,6 +9,7 @@ use crate::{
         ingest::WaitingLesson,
         questions::{Answer, Question},
     },
+    mistakes::MistakeId,
     recall::{ApproveRequest, given_text},
     workspace::project,
 };
@@ -32,6 +33,27 @@ pub(crate) fn list(services: &Services) -> ApiResult<Vec<api::Question>> {
         text: question.text,
     };
     Ok(open(services)?.into_iter().map(describe).collect())
+}
+
+/// The mistakes whose fix waits for the answer to one of this site's questions. Blocks.
+pub(super) fn mistakes_with_held_fix(services: &Services) -> ApiResult<Vec<MistakeId>> {
+    let questions = open(services)?;
+    if questions.is_empty() {
+        return Ok(Vec::new());
+    }
+    let waiting = services.ingest.waiting().all()?;
+    Ok(questions.iter().filter(|it| it.holds_any(&waiting)).filter_map(|it| it.mistake).collect())
+}
+
+/// The open questions of all banks, without those whose held changes have gone since the writer's last commit. Blocks.
+pub(super) fn all_open(services: &Services) -> ApiResult<Vec<Question>> {
+    let mut questions = services.lesson_writer.questions.all()?;
+    questions.retain(Question::is_open);
+    if questions.iter().any(|it| !it.held.is_empty()) {
+        let waiting = services.ingest.waiting().all()?;
+        questions.retain(|it| !it.is_obsolete(&waiting));
+    }
+    Ok(questions)
 }
 
 /// The question is closed last, so an answer that a crash has interrupted can be given again.
@@ -132,8 +154,8 @@ fn find(services: &Services, prefix: &str) -> ApiResult<(Question, Vec<WaitingLe
 /// The open questions of the caller's banks and environment.
 fn open(services: &Services) -> ApiResult<Vec<Question>> {
     let banks = services.banks.all();
-    let mut questions = services.lesson_writer.questions.all()?;
-    questions.retain(|it| it.is_open() && banks.iter().any(|bank| bank.id == it.bank));
+    let mut questions = all_open(services)?;
+    questions.retain(|it| banks.iter().any(|bank| bank.id == it.bank));
     questions.retain(|it| services.banks.view.reaches(&it.tags));
     Ok(questions)
 }

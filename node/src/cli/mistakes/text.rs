@@ -130,6 +130,9 @@ fn verdict(mistake: &MistakeInfo) -> String {
     let without_fix = count(came_back_without_fix.into(), "run");
     match mistake.state {
         MistakeState::Unfixed => "It has no fix.".to_owned(),
+        MistakeState::FixHeld if mistake.fixes.is_empty() => {
+            "Its fix waits for the answer to a question at this site.".to_owned()
+        }
         MistakeState::FixHeld => "Its fix waits for approval at this site: see 'folklore review'.".to_owned(),
         MistakeState::NotSeenSince => format!("Not seen since. {exposure}"),
         MistakeState::CameBackWithoutFix => format!("Came back in {without_fix} that lacked the fix. {exposure}"),

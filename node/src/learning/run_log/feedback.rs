@@ -38,8 +38,8 @@ impl RunFeedback {
 
     /// Adds a rejection that the agent's program has reported, unless it has that already.
     pub fn add_reported(&mut self, new: Feedback) {
-        if !self.is_full() && !self.has(&new) {
-            self.push(new);
+        if !self.has(&new) {
+            self.push_unless_full(new);
         }
     }
 
@@ -50,8 +50,8 @@ impl RunFeedback {
 
     /// Adds a rejection or a complaint that was read from the run's steps, unless one that it has says the same.
     pub fn add_found(&mut self, new: Feedback) {
-        if !self.is_full() && !self.iter().any(|old| is_repetition(old, &new) || is_quoted_in(old, &new)) {
-            self.push(new);
+        if !self.iter().any(|old| is_repetition(old, &new) || is_quoted_in(old, &new)) {
+            self.push_unless_full(new);
         }
     }
 
@@ -109,6 +109,14 @@ impl RunFeedback {
 
     fn is_full(&self) -> bool {
         self.objections().count() >= MAX_OBJECTIONS
+    }
+
+    fn push_unless_full(&mut self, feedback: Feedback) {
+        if self.is_full() {
+            tracing::warn!(limit = MAX_OBJECTIONS, "a run has too many rejections and complaints; one is not kept");
+        } else {
+            self.push(feedback);
+        }
     }
 
     fn push(&mut self, feedback: Feedback) {

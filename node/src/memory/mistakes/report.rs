@@ -70,7 +70,8 @@ impl<'a> Reporter<'a> {
 
     fn list(&self, ledger: &Ledger) -> ApiResult<Vec<api::MistakeInfo>> {
         let selected = ledger.mistakes.iter().filter(|it| self.selects(it));
-        let mut listed = selected.map(|it| self.describe(it)).collect::<ApiResult<Vec<_>>>()?;
+        let with_held_fix = questions::mistakes_with_held_fix(self.services)?;
+        let mut listed = selected.map(|it| self.describe(it, &with_held_fix)).collect::<ApiResult<Vec<_>>>()?;
         listed.sort_by_key(|it| it.state);
         Ok(listed)
     }
@@ -109,7 +110,7 @@ impl<'a> Reporter<'a> {
         self.services.ingest.library().agents.name_of(&agent.work).map(|name| redacted(&name))
     }
 
-    fn describe(&self, mistake: &Mistake) -> ApiResult<api::MistakeInfo> {
+    fn describe(&self, mistake: &Mistake, with_held_fix: &[MistakeId]) -> ApiResult<api::MistakeInfo> {
         let total = mistake.total();
         let fix = self.mistakes.fix(&self.bank.id, mistake)?;
         let mut exposures = mistake.exposures.clone();
@@ -133,6 +134,7 @@ impl<'a> Reporter<'a> {
                 held,
             });
         }
+        let awaits_answer = with_held_fix.iter().any(|id| mistake.ids.contains(id));
         let project = mistake.agent.project.as_deref().and_then(|tag| tag.strip_prefix(PROJECT_PREFIX));
         Ok(api::MistakeInfo {
             id: mistake.id.to_string(),
@@ -141,7 +143,7 @@ impl<'a> Reporter<'a> {
             other_names: mistake.other_names(),
             agent: self.agent_name(&mistake.agent),
             project: project.map(|name| redacted(environment::split(name).0)).filter(|name| !name.is_empty()),
-            state: state(&total, &fixes),
+            state: state(&total, &fixes, awaits_answer),
             first_site: self.names.of(&mistake.first_site().unwrap_or(self.services.banks.me)),
             first_seen: TimeMs(total.first_ms),
             last_seen: TimeMs(total.last_ms),
@@ -264,8 +266,10 @@ impl<'a> Reporter<'a> {
     }
 }
 
-fn state(total: &Sightings, fixes: &[api::MistakeFix]) -> MistakeState {
-    if fixes.is_empty() {
+fn state(total: &Sightings, fixes: &[api::MistakeFix], awaits_answer: bool) -> MistakeState {
+    if fixes.is_empty() && awaits_answer {
+        MistakeState::FixHeld
+    } else if fixes.is_empty() {
         MistakeState::Unfixed
     } else if total.with_fix > 0 {
         MistakeState::CameBack

@@ -4,7 +4,12 @@ use std::collections::BTreeMap;
 
 use folklore_protocol::BankId;
 
-use crate::{api::ApiResult, environment::Environment, memory::Services, recall::mistake_records::Unresolved};
+use crate::{
+    api::ApiResult,
+    environment::Environment,
+    memory::{Services, questions},
+    recall::mistake_records::Unresolved,
+};
 
 /// How published entries spell an environment.
 pub(super) fn key(environment: Environment) -> String {
@@ -17,8 +22,8 @@ pub(super) fn count(services: &Services, bank: &BankId) -> ApiResult<BTreeMap<St
     for unused in services.lesson_writer.mistakes.unused_feedback(bank) {
         counts.entry(key(unused.agent.environment())).or_default().unused_feedback += 1;
     }
-    for question in services.lesson_writer.questions.all()? {
-        if question.is_open() && services.ingest.is_same_bank(bank, &question.bank) {
+    for question in questions::all_open(services)? {
+        if services.ingest.is_same_bank(bank, &question.bank) {
             counts.entry(key(Environment::of(&question.tags))).or_default().questions += 1;
         }
     }

@@ -35,7 +35,7 @@ pub(super) enum Reply {
         text: String,
         held: Vec<LessonId>,
     },
-    /// An earlier question decides on it.
+    /// An earlier question decides on it, or `review`.
     Pending,
     Reason(&'static str),
 }
@@ -60,7 +60,7 @@ struct Changes<'a> {
     doubted: Vec<&'a WaitingLesson>,
     line: Option<String>,
     is_written: bool,
-    /// One of them waits for an earlier question.
+    /// One of them, or an earlier change for the same runs, waits for an earlier question.
     is_asked: bool,
 }
 
@@ -90,7 +90,18 @@ pub(super) fn of(
     if changes.held.is_empty() && fixes.is_none() {
         changes.held = std::mem::take(&mut changes.doubted);
     }
+    changes.is_asked |= awaits_answer(ingest, answer, runs)?;
     Ok(Outcome { fixes, line: changes.line.clone(), reply: Some(reply(answer, finding, runs, &changes)) })
+}
+
+/// Whether an earlier question about one of `runs` still holds a change after this commit.
+fn awaits_answer(ingest: &Ingest, answer: &Answered, runs: &[RunRef<'_>]) -> ApiResult<bool> {
+    let context = &answer.shown.input.job.feedback;
+    if context.held.is_empty() {
+        return Ok(false);
+    }
+    let waiting = ingest.waiting().all()?;
+    Ok(context.questions.iter().any(|it| runs.iter().any(|run| run.id == it.run) && it.holds_any(&waiting)))
 }
 
 fn changes_for<'a>(
@@ -151,8 +162,7 @@ fn reply(answer: &Answered, finding: &Finding, runs: &[RunRef<'_>], changes: &Ch
     let complaint = complaint.filter(|_| finding.backing != Backing::Team);
     if held.is_empty() {
         let earlier = Vec::from_iter(context.questions.iter().filter(|it| runs.iter().any(|run| run.id == it.run)));
-        let awaits_answer = earlier.iter().any(|it| it.held.iter().any(|id| context.holds(id)));
-        if awaits_answer || changes.is_asked || !changes.held.is_empty() {
+        if changes.is_asked || !changes.held.is_empty() {
             return Reply::Pending;
         }
         if finding.question.is_empty() && earlier.iter().any(|it| !it.is_open()) {
@@ -162,10 +172,15 @@ fn reply(answer: &Answered, finding: &Finding, runs: &[RunRef<'_>], changes: &Ch
             return Reply::Reason("the writer found no change that would have prevented it");
         }
     }
+    // Nobody who gave a bare grade expects a reply, and `review` lists the draft.
+    let waits_for_words = !held.is_empty() && changes.held.iter().all(|it| it.concern.is_none());
+    if waits_for_words && finding.question.is_empty() && !runs.iter().any(RunRef::needs_reply) {
+        return Reply::Pending;
+    }
     let (topic, text) = match (complaint, changes.held.first()) {
         (Some(complaint), _) => (Topic::Complaint, wording::complaint(complaint, finding, !held.is_empty())),
         _ if !finding.question.is_empty() => (Topic::Doubt, finding.question.clone()),
-        (None, Some(waiting)) => (Topic::Doubt, wording::held_fix(waiting)),
+        (None, Some(waiting)) => (Topic::HeldFix, wording::held_fix(waiting)),
         (None, None) => (Topic::NoChange, wording::no_change(finding, changes.is_written)),
     };
     Reply::Question { topic, text, held }
