@@ -143,15 +143,11 @@ def run_long(arguments: argparse.Namespace) -> None:
 
 
 def run_planted(arguments: argparse.Namespace) -> None:
-    runs = as_offered(planted.planted_runs(), arguments.script)
+    runs = as_offered(planted.planted_runs() | planted.feedback_runs(), arguments.script)
     with open_writer(arguments) as writer:
         summary = learn(arguments.program, arguments.output, runs, writer, names="a")
-    playbook = (arguments.output / PLAYBOOK).read_text()
-    calls = [json.loads(path.read_text()) for path in (arguments.output / "calls").glob("*.json")]
-    prompts = json.dumps([call["messages"] for call in calls])
-    waiting = summary["waiting_lines"] + summary["waiting_routines"]
     print_learned(arguments.output, summary)
-    print("", planted.findings(playbook, (arguments.output / ROUTINES).read_text(), waiting, prompts), sep="\n")
+    print("", planted.Learned.read(arguments.output).report(), sep="\n")
 
 
 def run_hosts(arguments: argparse.Namespace) -> None:
