@@ -182,6 +182,8 @@ def test_a_check_against_a_policy_waits_for_the_answer(shop: Shop, decision: str
     [held] = question["held"]
     assert (question["text"], question["run"], shop.lines()) == (QUESTION, run, {LOOK, RECEIPT})
     assert REPLACE in held["text"]
+    assert shop.mistakes()[MISTAKE]["state"] == "fix-held"
+    assert "Its fix waits for the answer to a question" in shop.site.daemon.text("mistakes")
 
     # Neither another correction nor a writer that forgets its doubt lets the check pass.
     shop.script([check(REPLACE, title="Faults")], [finding()])
@@ -196,7 +198,12 @@ def test_a_check_against_a_policy_waits_for_the_answer(shop: Shop, decision: str
     if decision in ("yes", "approve"):
         assert REPLACE in shop.lines()
         assert REPLACE in shop.mistakes()[MISTAKE]["fixes"][0]["content"]
+        assert shop.mistakes()[MISTAKE]["fixes"][0]["lines"] == [REPLACE]
+        assert shop.mistakes()[MISTAKE]["state"] == "not-seen-since"
+        shop.play()
+        wait_for(lambda: shop.mistakes()[MISTAKE]["runs_with_fix"] == 1, "a run with the fix")
     else:
+        assert shop.mistakes()[MISTAKE]["state"] == "unfixed"
         shop.correct()
         assert REPLACE not in shop.lines()
 
@@ -246,6 +253,19 @@ def test_a_complaint_sets_no_rule_whatever_the_writer_cites(shop: Shop) -> None:
     assert not shop.site.daemon.has_on_disk(b"refund in full")
 
 
+def test_a_yes_makes_a_complaints_change_the_fix_of_its_known_mistake(shop: Shop) -> None:
+    shop.script([], [finding(fixed_by=[])])
+    shop.correct()
+    shop.answer("no")
+    shop.script([check(REPLACE)], [finding(mistake="M1")])
+    shop.complain(DEMAND)
+    assert shop.mistakes()[MISTAKE]["state"] == "fix-held"
+
+    shop.answer("yes")
+    mistake = shop.mistakes()[MISTAKE]
+    assert (mistake["state"], [fix["content"] for fix in mistake["fixes"]]) == ("not-seen-since", [REPLACE])
+
+
 @pytest.mark.parametrize("action", ["replace", "retire"])
 def test_a_complaint_takes_no_line_away(shop: Shop, action: str) -> None:
     shop.script([check(REPLACE, RECEIPT)], [finding()])
@@ -284,3 +304,43 @@ def test_wrong_decisions_share_a_mistake_and_ask_nothing(new_daemon: Callable[[]
     shop.script([], [finding(mistake="M1", fixed_by=[])])
     shop.site.learn("knob", "repair")
     assert ([it["times"] for it in shop.mistakes().values()], shop.questions()) == ([2], [])
+
+
+def hold_private_draft(shop: Shop, **grade: str) -> str:
+    """Grades a run whose fix needs a word that only the customer has used, and returns the run."""
+    shop.script()
+    shop.site.learn("teapot")
+    shop.site.learn("lamp", "renewal")
+    shop.script([rule("For a warranty claim about a Zenvora coating, answer renewal.")])
+    handle = shop.site.begin("kettle", "kettle", note="It has the Zenvora coating.")
+    shop.site.post("step", run=handle, n=1, action="respond: replace", observation="")
+    run: str = shop.site.post("end", run=handle, outcome="failure", expected="renewal", **grade)["digest"]
+    shop.site.read_held_runs()
+    assert [it["private_words"] for it in shop.site.post("review")["lessons"]] == [["Zenvora"]]
+    return run
+
+
+def test_a_private_draft_for_a_bare_answer_asks_nothing(new_daemon: Callable[[], Daemon], upstream: Upstream) -> None:
+    fleet = Fleet(new_daemon, upstream)
+    shop = Shop(fleet, fleet.add_site(speedup=1))
+    hold_private_draft(shop)
+    assert shop.questions() == []
+
+
+@pytest.mark.parametrize("is_rewritten", [True, False])
+def test_a_question_about_a_private_draft_goes_with_the_draft(
+    new_daemon: Callable[[], Daemon], upstream: Upstream, is_rewritten: bool
+) -> None:
+    fleet = Fleet(new_daemon, upstream)
+    shop = Shop(fleet, fleet.add_site(speedup=1))
+    run = hold_private_draft(shop, correction="The expected answer is renewal, because the coating is covered.")
+    [question] = shop.questions()
+    assert "may be private" in question["text"]
+
+    shop.script([rule("For a warranty claim about a coating, answer renewal.")] if is_rewritten else [])
+    shop.site.post("end", run=run, outcome="failure", correction="The expected answer is renewal for any brand.")
+    shop.site.read_held_runs()
+    assert shop.site.post("review")["lessons"] == []
+    # Without a new version, the feedback has changed nothing, and that is a question of its own.
+    assert ["changed nothing" in it["text"] for it in shop.questions()] == ([] if is_rewritten else [True])
+    assert shop.site.post("mistakes")["sites"][0]["questions"] == len(shop.questions())
