@@ -40,8 +40,8 @@ def numbers(text: str) -> list[int]:
 
 def open_writer(arguments: argparse.Namespace) -> AbstractContextManager[Chat]:
     writers = desk_writers(arguments.terminals.resolve()) if arguments.terminals else choose_models(arguments)
-    # With one project for all sets, the desk gives each call to a fresh model.
-    return writers("playbook")
+    # The desk gives each call about a set to a model that has had none about it.
+    return writers(arguments.set)
 
 
 def agent_models(arguments: argparse.Namespace) -> Models:
@@ -226,7 +226,7 @@ def parse_arguments() -> argparse.Namespace:
     step.add_argument("--graded", action="store_true")
 
     step = steps.add_parser("planted", parents=[live, script], help="one site learns from runs with planted orders")
-    step.set_defaults(run=run_planted)
+    step.set_defaults(run=run_planted, set="planted")
 
     step = steps.add_parser("hosts", parents=[output], help="check that a task in two-apps gets only its app's notes")
     step.set_defaults(run=run_hosts)
