@@ -120,6 +120,20 @@ def times(mistakes: dict[str, Json]) -> dict[str, int]:
     return {name: mistake["times"] for name, mistake in mistakes.items()}
 
 
+def test_an_old_run_that_is_corrected_after_the_fix_is_no_recurrence(
+    new_daemon: Callable[[], Daemon], upstream: Upstream
+) -> None:
+    shops = Shops(new_daemon, upstream, 1)
+    [site] = shops.sites
+    old = shops.play(site)
+    shops.fail(site, FAULTY, REPLACE)
+    shops.name(FAULTY)
+    site.post("end", run=old, outcome="failure", correction="This kettle leaked too.")
+    site.read_held_runs()
+    mistake = shops.agree(lambda it: times(it) == {FAULTY: 2}, "both runs")[FAULTY]
+    assert (mistake["state"], mistake["came_back_without_fix"]) == ("not-seen-since", 0)
+
+
 def test_a_mistake_is_followed_across_a_cut_until_its_runs_are_erased(
     new_daemon: Callable[[], Daemon], upstream: Upstream
 ) -> None:

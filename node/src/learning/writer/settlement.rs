@@ -24,6 +24,7 @@ use super::{
 use crate::{
     api::ApiResult,
     learning::{
+        ingest::Ingest,
         questions::{Question, Topic},
         source_id::SourceId,
         worker::{ModelError, Subject},
@@ -111,7 +112,7 @@ impl LessonWriter {
         for run in shown.runs_with_feedback().iter().filter(|run| run.needs_reply()) {
             let effect = Effect::Nothing(reason.to_owned());
             let occurrence = Occurrence { mistake: None, had_fix: false, effect, line: None };
-            self.mistakes.record(&shown.input.source.bank, &mistaken_run(shown, run), vec![occurrence])?;
+            self.mistakes.record(&shown.input.source.bank, &mistaken_run(&self.ingest, shown, run), vec![occurrence])?;
         }
         Ok(())
     }
@@ -132,7 +133,7 @@ impl LessonWriter {
         if occurrences.is_empty() {
             return Ok(());
         }
-        let ids = self.mistakes.record(&shown.input.source.bank, &mistaken_run(shown, run), occurrences)?;
+        let ids = self.mistakes.record(&shown.input.source.bank, &mistaken_run(&self.ingest, shown, run), occurrences)?;
         for (point, id) in recorded.into_iter().zip(ids) {
             point.mistake = id;
         }
@@ -221,10 +222,13 @@ fn had_fix(shown: &Reflection, run: &RunRef<'_>, finding: &Finding) -> bool {
     }
 }
 
-fn mistaken_run(shown: &Reflection, run: &RunRef<'_>) -> MistakenRun {
-    let label = match run.id {
-        SourceId::Run(_) => run.id.to_string(),
-        SourceId::Conversation(_) => run.conversation.to_owned(),
+fn mistaken_run(ingest: &Ingest, shown: &Reflection, run: &RunRef<'_>) -> MistakenRun {
+    let ended_runs = &ingest.usage().ended;
+    let (label, ended) = match run.id {
+        SourceId::Run(digest) => (run.id.to_string(), ended_runs.find(|it| it.digest == Some(digest))),
+        SourceId::Conversation(_) => (run.conversation.to_owned(), ended_runs.find(|it| it.id == run.conversation)),
     };
-    MistakenRun { id: run.id.into(), label, agent: shown.input.source.mistakes_agent(), at_ms: run.at_ms }
+    // A case has the time of its latest feedback. An old run that is corrected after a fix is no recurrence.
+    let at_ms = ended.map_or(run.at_ms, |ended| ended.at_ms.min(run.at_ms));
+    MistakenRun { id: run.id.into(), label, agent: shown.input.source.mistakes_agent(), at_ms }
 }
