@@ -66,7 +66,7 @@ fn text(response: &JobsResponse) -> String {
     parts.extend(load.small_context.clone());
     if let Some(lessons) = waiting_lessons {
         parts.push(format!(
-            "{} kept back for a word that may be private: see 'folklore review'",
+            "{} kept back for a person's decision: see 'folklore review'",
             count(*lessons, "lesson")
         ));
     }
