@@ -112,7 +112,11 @@ impl LessonWriter {
         for run in shown.runs_with_feedback().iter().filter(|run| run.needs_reply()) {
             let effect = Effect::Nothing(reason.to_owned());
             let occurrence = Occurrence { mistake: None, had_fix: false, effect, line: None };
-            self.mistakes.record(&shown.input.source.bank, &mistaken_run(&self.ingest, shown, run), vec![occurrence])?;
+            self.mistakes.record(
+                &shown.input.source.bank,
+                &mistaken_run(&self.ingest, shown, run),
+                vec![occurrence],
+            )?;
         }
         Ok(())
     }
@@ -133,7 +137,8 @@ impl LessonWriter {
         if occurrences.is_empty() {
             return Ok(());
         }
-        let ids = self.mistakes.record(&shown.input.source.bank, &mistaken_run(&self.ingest, shown, run), occurrences)?;
+        let ids =
+            self.mistakes.record(&shown.input.source.bank, &mistaken_run(&self.ingest, shown, run), occurrences)?;
         for (point, id) in recorded.into_iter().zip(ids) {
             point.mistake = id;
         }
