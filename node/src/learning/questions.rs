@@ -82,6 +82,12 @@ impl Question {
         }
     }
 
+    /// The correction that a yes adds to its run. It lacks the question's text, which may quote another run and must be
+    /// erased with that one.
+    pub fn confirmation(&self) -> String {
+        format!("The operator answers yes to question {}.", self.id())
+    }
+
     pub fn is_open(&self) -> bool {
         self.answer.is_none()
     }

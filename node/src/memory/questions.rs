@@ -69,7 +69,7 @@ pub(crate) async fn answer(grades: Grades, request: api::AnswerQuestionRequest) 
                 "this question proposes nothing to confirm: say what the agent should do, or close it with 'no'",
             ));
         }
-        Answer::Yes if held.is_empty() => Some(format!("The operator answers yes to this question: {}", question.text)),
+        Answer::Yes if held.is_empty() => Some(question.confirmation()),
         Answer::Yes | Answer::No => None,
     };
     let mut response = api::AnsweredQuestion { id: question.id(), run: question.run_id(), ..Default::default() };

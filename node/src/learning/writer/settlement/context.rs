@@ -9,10 +9,12 @@ use crate::{
     learning::{
         ingest::WaitingLesson,
         lines,
+        questions::Question,
         source_id::SourceId,
         writer::{
             LessonWriter,
             feedback_context::{FeedbackContext, HeldText},
+            input::JobInput,
             reflection::{Reflection, findings::RunRef},
         },
     },
@@ -35,6 +37,7 @@ impl LessonWriter {
                 context.given.insert(run.id, self.lessons_given_to(&run)?);
             }
         }
+        quote_confirmed(&mut shown.input, &context.questions);
         shown.input.job.feedback = context;
         Ok(shown)
     }
@@ -55,6 +58,19 @@ impl LessonWriter {
             given.extend(self.ingest.library().ledger.given_to_ended(&digest));
         }
         Ok(given)
+    }
+}
+
+/// Adds a question's text to the correction that [confirms](Question::confirmation) it, for this call only.
+fn quote_confirmed(JobInput { grade, job, .. }: &mut JobInput, questions: &[Question]) {
+    let confirmations = Vec::from_iter(questions.iter().map(|it| (it.confirmation(), &it.text)));
+    let grades = job.others.iter_mut().map(|run| &mut run.grade).chain([grade]);
+    for correction in grades.filter_map(|grade| grade.correction.as_mut()) {
+        for remark in correction.earlier.iter_mut().chain([&mut correction.latest]) {
+            if let Some((_, text)) = confirmations.iter().find(|(it, _)| remark.text.contains(it.as_str())) {
+                remark.text = format!("{} It was: {text}", remark.text);
+            }
+        }
     }
 }
 
