@@ -88,6 +88,11 @@ impl Question {
         format!("The operator answers yes to question {}.", self.id())
     }
 
+    /// The runs whose feedback waits for its answer.
+    pub fn runs(&self) -> impl Iterator<Item = SourceId> {
+        self.like_runs.iter().copied().chain([self.run])
+    }
+
     pub fn is_open(&self) -> bool {
         self.answer.is_none()
     }
@@ -186,11 +191,6 @@ impl Questions {
             decided.push(question);
         }
         Ok(decided)
-    }
-
-    /// Deletes the questions that may have words of any of `sources`.
-    pub fn erase(&self, sources: &[SourceId]) -> ApiResult<()> {
-        self.erase_all(|question| question.sources.iter().any(|source| sources.contains(source)))
     }
 
     /// Deletes the questions about runs that expire. One that holds a lesson stays as long as that does.

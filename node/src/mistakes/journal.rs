@@ -45,6 +45,10 @@ impl Row {
     pub fn new(bank: BankId, run: &MistakenRun, occurrences: Vec<StoredOccurrence>) -> Self {
         Self { bank, run: run.id.0, label: run.label.clone(), agent: run.agent.clone(), at_ms: run.at_ms, occurrences }
     }
+
+    pub fn id(&self) -> CaseId {
+        CaseId(self.run)
+    }
 }
 
 #[derive(Serialize, Deserialize)]

@@ -286,20 +286,27 @@ impl Mistakes {
     }
 
     /// The feedback on this site's runs that has changed nothing, the latest first.
-    pub fn unused_feedback(&self, bank: &BankId) -> Vec<UnusedFeedback> {
+    ///
+    /// `lost` has the run and the mistake of each question that can no longer be answered. Feedback that still waits for
+    /// one of them is listed with `reason_if_lost`.
+    pub fn unused_feedback(
+        &self,
+        bank: &BankId,
+        lost: &[(CaseId, Option<MistakeId>)],
+        reason_if_lost: &str,
+    ) -> Vec<UnusedFeedback> {
         let bank = self.ledger_bank(bank);
         let mut unused = Vec::new();
         for row in self.journal.lock().rows(&bank) {
             for occurrence in &row.occurrences {
-                if let Effect::Nothing(reason) = &occurrence.effect {
-                    let run = row.label.clone();
-                    unused.push(UnusedFeedback {
-                        run,
-                        agent: row.agent.clone(),
-                        at_ms: row.at_ms,
-                        reason: reason.clone(),
-                    });
-                }
+                let is_lost = || lost.contains(&(row.id(), occurrence.naming.as_ref().map(Naming::id)));
+                let reason = match &occurrence.effect {
+                    Effect::Nothing(reason) => reason.clone(),
+                    Effect::Question if is_lost() => reason_if_lost.to_owned(),
+                    Effect::Question | Effect::Fixed(_) => continue,
+                };
+                let run = row.label.clone();
+                unused.push(UnusedFeedback { run, agent: row.agent.clone(), at_ms: row.at_ms, reason });
             }
         }
         unused.sort_by_key(|it| std::cmp::Reverse(it.at_ms));

@@ -99,7 +99,7 @@ impl LessonWriter {
         self.mistakes.take_back(&Vec::from_iter(ids.iter().copied().map(CaseId::from)))?;
         self.intake.evidence.lock().erase(ids)?;
         self.ingest.waiting().erase(ids)?;
-        self.questions.erase(ids)?;
+        self.erase_questions(ids)?;
         self.queue.erase_from_comparisons(ids)
     }
 

@@ -6,6 +6,7 @@
 
 mod context;
 mod decisions;
+mod lost_questions;
 mod names;
 mod outcome;
 mod wording;
@@ -48,8 +49,8 @@ struct Point<'a> {
 
 impl LessonWriter {
     pub(super) fn settle(&self, answer: &Answered, committer: &Committer, applied: &Applied<'_>) -> ApiResult<()> {
-        self.remove_obsolete_questions()?;
         let shown = &answer.shown;
+        self.remove_obsolete_questions(&shown.input.job.feedback)?;
         let runs = shown.runs_with_feedback();
         if runs.is_empty() {
             return Ok(());
@@ -82,18 +83,6 @@ impl LessonWriter {
         let sources = sources_of(committer, shown);
         questions.iter_mut().for_each(|question| question.sources.clone_from(&sources));
         self.questions.replace_open(&Vec::from_iter(runs.iter().map(|run| run.id)), questions)
-    }
-
-    /// A commit may replace or drop the drafts that a question holds.
-    fn remove_obsolete_questions(&self) -> ApiResult<()> {
-        let mut questions = self.questions.all()?;
-        if questions.iter().all(|it| it.held.is_empty()) {
-            return Ok(());
-        }
-        let waiting = self.ingest.waiting().all()?;
-        questions.retain(|it| it.is_obsolete(&waiting));
-        let obsolete = Vec::from_iter(questions.iter().map(Question::id));
-        self.questions.erase_all(|it| obsolete.contains(&it.id()) && it.is_obsolete(&waiting))
     }
 
     /// Lists the feedback of a job that has failed as having led to nothing. A retry replaces that.

@@ -48,7 +48,7 @@ impl LessonWriter {
 
         let written = self.written_from(&run.input)?;
         support::retract_lessons_of(&self.ingest, &run.input)?;
-        self.questions.erase(&[source.id()])?;
+        self.erase_questions(&[source.id()])?;
         self.mistakes.take_back(&[source.id().into()])?;
         // Last, so that a request that is repeated after a crash still finds something to take back.
         self.intake.corrections.remove(run)?;

@@ -47,7 +47,7 @@ impl Services {
             environment: self.banks.view.environment.name().map(String::from),
             mistakes: reporter.list(&ledger)?,
             questions: reporter.questions()?,
-            unused_feedback: reporter.unused_feedback(),
+            unused_feedback: reporter.unused_feedback()?,
             undelivered: reporter.undelivered()?,
             sites: reporter.sites(&ledger)?,
             warnings: reporter.warnings(),
@@ -187,20 +187,19 @@ impl<'a> Reporter<'a> {
         latest.map(|it| api::MistakeRun { run: it.run, at: TimeMs(it.at_ms), had_fix: it.had_fix }).collect()
     }
 
-    fn unused_feedback(&self) -> Vec<api::UnusedFeedback> {
+    fn unused_feedback(&self) -> ApiResult<Vec<api::UnusedFeedback>> {
         if !self.shows_runs {
-            return Vec::new();
+            return Ok(Vec::new());
         }
-        let unused = self.mistakes.unused_feedback(&self.bank.id).into_iter();
+        let unused = self.services.lesson_writer.unused_feedback(&self.bank.id)?.into_iter();
         let latest = unused.filter(|it| self.selects_agent(&it.agent)).take(MAX_LISTED_FEEDBACK);
-        latest
-            .map(|it| api::UnusedFeedback {
-                agent: self.agent_name(&it.agent),
-                run: it.run,
-                at: TimeMs(it.at_ms),
-                reason: it.reason,
-            })
-            .collect()
+        let listed = latest.map(|it| api::UnusedFeedback {
+            agent: self.agent_name(&it.agent),
+            run: it.run,
+            at: TimeMs(it.at_ms),
+            reason: it.reason,
+        });
+        Ok(listed.collect())
     }
 
     fn undelivered(&self) -> ApiResult<Vec<api::UndeliveredGrade>> {

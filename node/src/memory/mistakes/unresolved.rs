@@ -19,7 +19,7 @@ pub(super) fn key(environment: Environment) -> String {
 /// The counts of each environment that has any.
 pub(super) fn count(services: &Services, bank: &BankId) -> ApiResult<BTreeMap<String, Unresolved>> {
     let mut counts: BTreeMap<String, Unresolved> = BTreeMap::new();
-    for unused in services.lesson_writer.mistakes.unused_feedback(bank) {
+    for unused in services.lesson_writer.unused_feedback(bank)? {
         counts.entry(key(unused.agent.environment())).or_default().unused_feedback += 1;
     }
     for question in questions::all_open(services)? {

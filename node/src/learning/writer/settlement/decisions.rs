@@ -35,8 +35,7 @@ impl LessonWriter {
         self.questions.close(&question.id(), answer)
     }
 
-    fn resolve(&self, question: &Question, effect: &Effect) -> ApiResult<()> {
-        let mut runs = question.like_runs.iter().chain([&question.run]);
-        runs.try_for_each(|run| self.mistakes.resolve((*run).into(), question.mistake, effect.clone()))
+    pub(super) fn resolve(&self, question: &Question, effect: &Effect) -> ApiResult<()> {
+        question.runs().try_for_each(|run| self.mistakes.resolve(run.into(), question.mistake, effect.clone()))
     }
 }
