@@ -154,11 +154,39 @@ fn fit_checks(reflection: &Reflection, checked: &mut Checked) {
         return;
     }
     let size_after = |operations: &[Operation]| room::checks_size(&reflection.known, operations);
-    Room { limit: REFUSED_CHECK_CHARS, size_after: &size_after }.enforce(checked, |size| {
+    let room = Room { limit: REFUSED_CHECK_CHARS, size_after: &size_after };
+    let count = checked.operations.len();
+    room.enforce(checked, |size| {
         format!(
             "the checks would have {size} characters: join those with one cause, and shorten all to {MAX_CHECK_CHARS}"
         )
     });
+    if checked.operations.len() < count {
+        // A line that one operation takes out may have moved into a refused one.
+        refuse_all(checked, |operation| cuts_check(&reflection.known, operation));
+        room.refuse_excess(checked);
+    }
+}
+
+/// The existing checks that an operation replaces or retires.
+fn changed_checks<'k>(known: &'k [KnownLesson], operation: &Operation) -> Vec<&'k KnownLesson> {
+    if !matches!(operation, Operation::Write(_) | Operation::Retire(_)) {
+        return Vec::new();
+    }
+    known.iter().filter(|it| it.is_check && operation.subjects().contains(&it.id)).collect()
+}
+
+/// Whether an operation drops or rewords a line of an existing check.
+fn cuts_check(known: &[KnownLesson], operation: &Operation) -> bool {
+    let written = if let Operation::Write(note) = operation { note.text.as_str() } else { "" };
+    let is_dropped = |line: &str| !written.lines().any(|other| lines::is_same(line, other));
+    changed_checks(known, operation).iter().any(|old| old.content.lines().any(is_dropped))
+}
+
+fn refuse_all(checked: &mut Checked, is_faulty: impl Fn(&Operation) -> bool) {
+    while let Some(position) = checked.operations.iter().position(&is_faulty) {
+        checked.refuse(position);
+    }
 }
 
 fn fit_text(place: &Place, reflection: &Reflection, checked: &mut Checked) {

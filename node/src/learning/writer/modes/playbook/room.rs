@@ -19,13 +19,18 @@ impl Room<'_> {
     /// Refuses the last additions until the place is within its limit, or at least no larger than before. `problem`
     /// words the objection to a size.
     pub fn enforce(&self, checked: &mut Checked, problem: impl FnOnce(usize) -> String) {
-        let size_after = self.size_after;
-        let size = size_after(&checked.operations);
+        let size = (self.size_after)(&checked.operations);
         if size <= self.limit {
             return;
         }
         checked.problems.push(problem(size));
         checked.loses_statement = true;
+        self.refuse_excess(checked);
+    }
+
+    /// Like [`Self::enforce`], for an answer that has its objection already.
+    pub fn refuse_excess(&self, checked: &mut Checked) {
+        let size_after = self.size_after;
         let before = size_after(&[]);
         while size_after(&checked.operations) > self.limit.max(before) {
             let operations = &checked.operations;
