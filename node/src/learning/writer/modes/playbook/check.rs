@@ -115,6 +115,10 @@ impl Checks for Playbook {
         if reflection.input.source.is_merge() {
             let merged = reflection.known.iter().filter(|it| it.routine.is_some() && it.correction.is_none());
             rooms.extend(merged.map(|it| (it.place.clone(), true)));
+            if loses_check_lines(&reflection.known, &checked.operations) {
+                checked.problems.push(KEEP_CHECK.into());
+                refuse_all(checked, |operation| !changed_checks(&reflection.known, operation).is_empty());
+            }
         }
         fit_checks(reflection, checked);
         for (place, is_for_routines) in rooms {
@@ -147,6 +151,29 @@ fn is_check(note: &Note, change: &Change<'_>, input: &JobInput) -> Result<bool, 
         return Err(KEEP_CHECK.into());
     }
     Ok(true)
+}
+
+/// Whether a merge's answer has lost a line of a check. It may reword lines, and join those that two checks share, so
+/// only their number can tell.
+fn loses_check_lines(known: &[KnownLesson], operations: &[Operation]) -> bool {
+    let mut written_lines = 0;
+    let mut most_replaced_lines = 0;
+    let mut has_gain = false;
+    let mut retires_check = false;
+    for operation in operations {
+        let Some(old_lines) = changed_checks(known, operation).iter().map(|it| it.content.lines().count()).max() else {
+            continue;
+        };
+        if let Operation::Write(note) = operation {
+            let new_lines = note.text.lines().count();
+            written_lines += new_lines;
+            most_replaced_lines = most_replaced_lines.max(old_lines);
+            has_gain |= new_lines > old_lines;
+        } else {
+            retires_check = true;
+        }
+    }
+    written_lines < most_replaced_lines || (retires_check && !has_gain)
 }
 
 fn fit_checks(reflection: &Reflection, checked: &mut Checked) {
