@@ -189,7 +189,7 @@ impl<'a> StatedFindings<'a> {
                 Backing::Team => is_left_out || (finding.is_conflict && names_no_fix),
                 Backing::Evidence(_) => names_no_fix && (finding.is_conflict || ground.has_only_complaints),
                 Backing::ComplaintOnly => {
-                    ground.has_only_complaints || (is_left_out && !run.is_earlier && !ground.quotes_correction)
+                    ground.has_only_complaints || (names_no_fix && !run.is_earlier && !ground.quotes_correction)
                 }
             };
             if is_implied {
@@ -214,8 +214,12 @@ impl<'a> Ground<'a> {
         let mut runs = runs_of(&shown.input);
         let lists_any = runs.iter().any(|run| listed.contains(&run.number));
         runs.retain(|run| if lists_any { listed.contains(&run.number) } else { !run.is_earlier });
-        // A check comes from feedback, whichever other runs it lists.
-        let is_check = matches!(operation, Operation::Write(note) if note.is_check);
+        // Only feedback writes or retires a check, whichever other runs the operation lists.
+        let is_check = match operation {
+            Operation::Write(note) => note.is_check,
+            Operation::Retire(id) => shown.known.iter().any(|known| known.id == *id && known.is_check),
+            Operation::Confirm(_) | Operation::Report(_) | Operation::Invalid(_) => false,
+        };
         let is_support = |run: &RunRef<'_>| !run.has_only_complaints() && (!is_check || run.grade.has_feedback());
         let has_only_complaints = runs.iter().any(RunRef::has_only_complaints) && !runs.iter().any(is_support);
         let quote = text(&value["quote"], usize::MAX);
