@@ -129,14 +129,7 @@ fn as_correction(feedback: &Feedback) -> Option<CorrectionText> {
         Feedback::Correction { text, reason, .. } => {
             Some(CorrectionText { text: text.clone(), reason: reason.clone() })
         }
-        Feedback::Rejection { call, reason, by_staff: true, .. } => {
-            let text = if reason.is_empty() {
-                format!("Staff rejected the call {call} and gave no reason.")
-            } else {
-                format!("Staff rejected the call {call} for this reason: {reason}")
-            };
-            Some(CorrectionText { text, reason: String::new() })
-        }
+        Feedback::Rejection { call, reason, by_staff: true, .. } => Some(CorrectionText::of_rejection(call, reason)),
         _ => None,
     }
 }

@@ -7,6 +7,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::api::{EXPECTED_ANSWER, is_same_score};
 
+// The wording of a call that staff have rejected. Stored corrections have it, so never reword it.
+const REJECTED_CALL: &str = "Staff rejected the call ";
+const WITH_REASON: &str = " for this reason: ";
+const WITHOUT_REASON: &str = " and gave no reason.";
+
 /// What a grader has said about a case, without secrets.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(from = "StoredGrade")]
@@ -52,6 +57,10 @@ impl CaseGrade {
         let mut texts = self.correction.as_ref().map(Correction::texts).unwrap_or_default();
         texts.push(&self.reason);
         texts.retain(|text| !text.is_empty());
+        // A prompt shows the correction only if the team has said something.
+        if texts.is_empty() && self.correction.is_some() {
+            texts.push("Staff rejected a call and gave no reason.");
+        }
         texts
     }
 
@@ -149,6 +158,23 @@ pub(crate) struct CorrectionText {
     pub reason: String,
 }
 
+impl CorrectionText {
+    pub fn of_rejection(call: &str, reason: &str) -> Self {
+        let link = if reason.is_empty() { WITHOUT_REASON } else { WITH_REASON };
+        Self { text: format!("{REJECTED_CALL}{call}{link}{reason}"), reason: String::new() }
+    }
+
+    /// Its text without a rejected call, whose arguments a customer or a tool's result may have dictated.
+    fn teams_text(&self) -> &str {
+        match self.text.strip_prefix(REJECTED_CALL) {
+            None => &self.text,
+            Some(rest) if rest.ends_with(WITHOUT_REASON) => "",
+            // The arguments may imitate the wording, so only its last occurrence counts.
+            Some(rest) => rest.rsplit_once(WITH_REASON).map_or(self.text.as_str(), |(_, reason)| reason),
+        }
+    }
+}
+
 /// The corrections of one run.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Correction {
@@ -175,7 +201,8 @@ impl Correction {
         self.earlier.iter().chain([&self.latest])
     }
 
+    /// What the team has written, which for a rejected call is only the reason. Some texts may be empty.
     pub fn texts(&self) -> Vec<&str> {
-        self.remarks().flat_map(|remark| [remark.text.as_str(), remark.reason.as_str()]).collect()
+        self.remarks().flat_map(|remark| [remark.teams_text(), remark.reason.as_str()]).collect()
     }
 }

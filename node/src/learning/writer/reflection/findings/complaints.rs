@@ -2,6 +2,8 @@
 
 use std::collections::HashSet;
 
+use folklore_fixes::is_rejected_call;
+
 use super::{
     Backing, Finding,
     runs::{RunRef, runs_of},
@@ -115,7 +117,8 @@ impl Reflection {
     }
 }
 
-/// What the team has written, and the calls and results that no complaint has influenced.
+/// What the team has written, and the calls and results that no complaint has influenced. A rejected call is left
+/// out, because it may have done just what the user demands.
 fn trusted_texts<'a>(shown: &'a Reflection, runs: &[RunRef<'a>]) -> Vec<&'a str> {
     let source = &shown.input.source;
     let mut texts = vec![source.instructions.as_str()];
@@ -125,7 +128,9 @@ fn trusted_texts<'a>(shown: &'a Reflection, runs: &[RunRef<'a>]) -> Vec<&'a str>
         texts.push(&run.grade.reason);
         texts.extend(run.grade.correction.iter().flat_map(|correction| correction.texts()));
         let work = before_complaint(run).into_iter().filter(|(voice, _)| matches!(voice, Voice::Call | Voice::Output));
-        texts.extend(work.map(|(_, text)| text));
+        let rejected = run.transcript.steps.iter().filter(|step| is_rejected_call(&step.observation));
+        let rejected = Vec::from_iter(rejected.map(|step| step.action.as_str()));
+        texts.extend(work.map(|(_, text)| text).filter(|text| !rejected.contains(text)));
     }
     texts
 }
