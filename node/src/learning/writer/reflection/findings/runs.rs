@@ -63,9 +63,11 @@ impl RunRef<'_> {
         self.grade.is_corrected_in_words || !self.grade.complaints.is_empty()
     }
 
-    /// Whether the team has said what went wrong. A bare outcome does not say that.
+    /// Whether the team has said what went wrong. Neither a bare outcome nor a rejection without a reason says that.
     pub fn has_teams_words(&self) -> bool {
-        self.grade.correction.is_some() || (self.grade.outcome != Outcome::Success && !self.grade.reason.is_empty())
+        let mut corrections = self.grade.correction.iter().flat_map(|correction| correction.texts());
+        corrections.any(|text| !text.is_empty())
+            || (self.grade.outcome != Outcome::Success && !self.grade.reason.is_empty())
     }
 
     pub fn has_only_complaints(&self) -> bool {
