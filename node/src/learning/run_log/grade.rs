@@ -205,4 +205,10 @@ impl Correction {
     pub fn texts(&self) -> Vec<&str> {
         self.remarks().flat_map(|remark| [remark.teams_text(), remark.reason.as_str()]).collect()
     }
+
+    /// Whether the latest thing that the team has written says more than the right answer.
+    pub fn is_in_words(&self) -> bool {
+        let latest = self.remarks().map(CorrectionText::teams_text).rfind(|text| !text.is_empty());
+        latest.is_some_and(|text| !text.starts_with(EXPECTED_ANSWER))
+    }
 }

@@ -99,7 +99,8 @@ fn attach_corrections(grade: &mut CaseGrade, feedback: &RunFeedback) {
     }
     let mut earlier = Vec::from_iter(feedback.corrections().unwrap_or_default().into_remarks());
     if let Some(latest) = earlier.pop() {
-        grade.correction = Some(Correction { latest, earlier, is_incomplete: false, runs: Vec::new() });
-        grade.is_corrected_in_words = true;
+        let correction = Correction { latest, earlier, is_incomplete: false, runs: Vec::new() };
+        grade.is_corrected_in_words = correction.is_in_words();
+        grade.correction = Some(correction);
     }
 }
