@@ -6,10 +6,15 @@ use super::{
     corrections::{KeptCorrection, RunCorrections},
     grade::{Complaint, CorrectionText},
 };
-use crate::api::{Feedback, TimeMs};
+use crate::{
+    api::{Feedback, TimeMs},
+    learning::lines::{has_phrase, words},
+};
 
 /// The rejections and complaints of one run. The writer still sees further ones in the run's steps.
 const MAX_OBJECTIONS: usize = 64;
+/// A shorter text, such as "no", may occur in another by chance.
+const MIN_QUOTED_WORDS: usize = 5;
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 struct Kept {
@@ -143,12 +148,14 @@ fn is_repetition(old: &Feedback, new: &Feedback) -> bool {
 /// Whether `found` is how the run's steps show the rejection `known`. A framework may wrap the reason in its own words.
 fn is_quoted_in(known: &Feedback, found: &Feedback) -> bool {
     let Feedback::Rejection { call, reason, .. } = known else { return false };
-    let overlaps = |words: &str| !reason.is_empty() && (words.contains(reason.as_str()) || reason.contains(words));
     match found {
-        Feedback::Complaint { words, .. } => overlaps(words),
-        Feedback::Rejection { call: found_call, reason: words, .. } => {
+        Feedback::Complaint { words: said, .. } => {
+            let quotes = |text: &str, part: &str| words(part).len() >= MIN_QUOTED_WORDS && has_phrase(text, part);
+            said == reason || quotes(said, reason) || quotes(reason, said)
+        }
+        Feedback::Rejection { call: found_call, reason: said, .. } => {
             let is_same_tool = call.split(' ').next() == found_call.split(' ').next();
-            is_same_tool && (reason.is_empty() || overlaps(words))
+            is_same_tool && (said.contains(reason.as_str()) || reason.contains(said.as_str()))
         }
         _ => false,
     }
