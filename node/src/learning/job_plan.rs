@@ -103,6 +103,8 @@ pub(crate) struct JobPlan {
     pub contrasts: bool,
     /// A graded run may be kept as evidence, and read together with others.
     pub keeps_evidence: bool,
+    /// The writer must not read the run. Its case is taken only so that its rejections and complaints are listed.
+    pub only_lists_feedback: bool,
 }
 
 impl JobPlan {
@@ -110,6 +112,12 @@ impl JobPlan {
     pub fn of_imported_grade(model: &Plan, is_corrected: bool) -> Self {
         let kind = if is_corrected { ReflectionKind::Correction } else { ReflectionKind::Selective };
         Self { reflection: Some((kind, model.clone())), keeps_evidence: true, ..Self::default() }
+    }
+
+    /// For a run that was given its site's exception. `model` only searches its users' replies for complaints.
+    pub fn of_exception(model: &Plan) -> Self {
+        let reflection = Some((ReflectionKind::Routine, model.clone()));
+        Self { reflection, only_lists_feedback: true, ..Self::default() }
     }
 
     /// For a run that turns out to be stored with another grade. Induction has read it then.
@@ -134,7 +142,7 @@ impl JobPlan {
 /// Plans the jobs of a run. The queues drop those that were done before.
 pub(crate) fn plan_jobs(run: &RunFacts, models: &Models) -> JobPlan {
     if run.follows_exception {
-        return JobPlan::default();
+        return models.reflection.as_ref().or(models.author()).map(JobPlan::of_exception).unwrap_or_default();
     }
     let is_corrected = run.is_corrected && models.author().is_some();
     if run.is_unanswered && !is_corrected {

@@ -76,6 +76,9 @@ impl LessonWriter {
                 });
             }
         })?;
+        if self.intake.has_followed_exception(&run) {
+            return self.intake.take(&JobPlan::of_exception(model), run, None);
+        }
         // The run may have been graded since the caller got it. Its corrections come from its kept feedback.
         let grade = self.cases.kept(&id, run.input.source.id())?.map_or(run.input.grade, |kept| kept.stored.grade);
         run.input.grade = CaseGrade { correction: None, ..grade };

@@ -31,6 +31,9 @@ impl Intake {
     /// place of a guess, and the run's failed routines are not known.
     pub fn take(&self, plan: &JobPlan, mut case: CapturedRun, trial: Option<&TrialRun<'_>>) -> ApiResult<Taken> {
         let Some((_, model)) = &plan.reflection else { return Ok(Taken::default()) };
+        if plan.only_lists_feedback {
+            return self.list_feedback_on_exception(&case, model).map(|()| Taken::default());
+        }
         self.replies.add(&case, model)?;
         let feedback = self.keep_feedback_in(&case)?;
         case.input.grade.complaints = feedback.complaints();
@@ -58,7 +61,7 @@ impl Intake {
     /// Keeps the case's grade and the rejections that its steps show, and returns all feedback on its run.
     ///
     /// A pass is kept only in the place of another grade, because most runs would otherwise cost a write.
-    fn keep_feedback_in(&self, case: &CapturedRun) -> ApiResult<RunFeedback> {
+    pub(super) fn keep_feedback_in(&self, case: &CapturedRun) -> ApiResult<RunFeedback> {
         let log = &self.corrections.log;
         let id = log_id(case);
         // An import can be undone, and leaves nothing behind then.

@@ -1,18 +1,23 @@
-//! Consults the ledger of mistakes about a run with feedback, and lists the complaints that no writer may learn from.
+//! Consults the ledger of mistakes about a run with feedback, and lists the feedback that no writer may learn from.
 
 use super::Intake;
 use crate::{
     api::ApiResult,
-    learning::writer::{
-        case::CapturedRun,
-        input::JobInput,
-        ledger::{self, Ledger},
+    learning::{
+        worker::Plan,
+        writer::{
+            case::CapturedRun,
+            input::JobInput,
+            ledger::{self, Ledger},
+        },
     },
     mistakes::{Effect, Occurrence},
 };
 
 const NO_PLAYBOOK: &str = "a user has complained, and only the writer of a playbook reads complaints; \
                            correct the run if the user is right";
+const FOLLOWS_EXCEPTION: &str = "a call was rejected or a user has complained, but the run followed this site's \
+                                 exception to a shared rule; change that with 'folklore edit' if it is wrong";
 
 impl Intake {
     /// Whether a run has gone wrong although it was given the fix of a known mistake. Every other site gives that fix
@@ -40,4 +45,39 @@ impl Intake {
         let occurrence = Occurrence { mistake: None, had_fix: false, effect, line: None };
         self.mistakes.record(&source.bank, &source.mistaken_run(), vec![occurrence]).map(drop)
     }
+
+    /// Lists the rejections and complaints of a run that was given its site's exception, and so teaches no shared lesson.
+    pub(super) fn list_feedback_on_exception(&self, case: &CapturedRun, model: &Plan) -> ApiResult<()> {
+        let source = &case.input.source;
+        if self.ingest.check_may_write(&source.bank).is_err() {
+            return Ok(());
+        }
+        let feedback = self.keep_feedback_in(case)?;
+        let objections = Vec::from_iter(feedback.objections().map(ToString::to_string));
+        let fingerprint = ledger::fingerprint(&objections.join("\0"));
+        let listed = exception_key(case);
+        let ledger = Ledger::new(self.ingest.store());
+        if ledger.get(&listed) != fingerprint {
+            // The writer may have read them before the run was given the exception.
+            let was_read = ledger.get(&ledger::objected(&source.bank, &case.identity)) == fingerprint;
+            if !objections.is_empty() && !was_read {
+                let effect = Effect::Nothing(FOLLOWS_EXCEPTION.to_owned());
+                let occurrence = Occurrence { mistake: None, had_fix: false, effect, line: None };
+                self.mistakes.record(&source.bank, &source.mistaken_run(), vec![occurrence])?;
+            }
+            self.queue.update(source.bank, [(listed, fingerprint)])?;
+        }
+        // Last, so that a complaint among the replies finds the run marked.
+        self.replies.add(case, model)
+    }
+
+    /// Whether a run has come as one that was given its site's exception.
+    pub fn has_followed_exception(&self, case: &CapturedRun) -> bool {
+        Ledger::new(self.ingest.store()).get(&exception_key(case)) != 0
+    }
+}
+
+/// Set for a run that was given an exception, to the fingerprint of its listed rejections and complaints.
+fn exception_key(case: &CapturedRun) -> ledger::Key {
+    ledger::fingerprint(&format!("follows exception {} {}", case.input.source.bank, case.identity)).to_le_bytes()
 }
