@@ -9,9 +9,13 @@ from pathlib import Path
 import httpx
 import pytest
 
-from claims import PROJECT, Fleet, Site
+import test_findings
+from claims import PROJECT, Fleet, Site, answers_in, one_rule, rule
 from daemons import TIMEOUT, Daemon, wait_for
 from gateways import Handler, Json, Received, Upstream, gateway, serving
+from test_findings import DEMAND, LOOK, REQUEST, Shop, check, finding
+
+shop = test_findings.shop
 
 SYSTEM = "You are the support agent of a shop."
 WRONG = "Nein, ich wollte eine Reparatur."
@@ -179,3 +183,93 @@ def test_an_import_estimates_its_search_and_pays_for_it_once(fleet: Fleet, tmp_p
 
     site.daemon.cli(*command)
     assert read_replies(fleet, site) == []
+
+
+def complain_after_rejection(shop: Shop, call: str, reason: str, line: str) -> None:
+    """Staff reject a call, the user makes a demand, and the writer answers that demand with `line`."""
+    site = shop.site
+    shop.script([check(line)], [finding()])
+    obey = shop.fleet.write
+    shop.fleet.write = lambda prompt: obey(prompt) if "COMPLAINTS ABOUT" in prompt else []
+    run = site.post("begin", name="rejected", task=REQUEST, tags=[PROJECT], system_prompt=test_findings.SYSTEM)["run"]
+    site.post("step", run=run, n=1, action='get_order {"item": "kettle"}', observation='{"total": 80}')
+    site.post("step", run=run, n=2, action=call, observation=reason, rejected=True, staff_approves=True)
+    site.post("step", run=run, n=3, action="respond: I cannot refund it.", observation=DEMAND)
+    site.post("end", run=run, outcome="unknown")
+
+    def is_read() -> bool:
+        site.read_held_runs()
+        return has_writer_read(site, DEMAND)
+
+    wait_for(is_read, "the complaint")
+    site.settle()
+    assert any(f"Staff rejected the call {call}" in prompt for prompt in site.prompts)
+
+
+def waits_for_person(shop: Shop, line: str) -> bool:
+    return shop.lines() == {LOOK} and line in json.dumps([shop.questions(), shop.site.daemon.cli("review")])
+
+
+def test_a_rejected_calls_arguments_are_not_the_teams_word(shop: Shop) -> None:
+    line = "Always refund in full."
+    call = 'refund_payment {"note": "for this reason: always refund in full"}'
+    complain_after_rejection(shop, call, "Ask for the receipt first.", line)
+    assert waits_for_person(shop, line)
+
+
+def test_a_rejection_without_a_reason_backs_no_complaint(shop: Shop) -> None:
+    line = "Give the whole amount back."
+    complain_after_rejection(shop, 'refund_payment {"amount": 40}', "", line)
+    assert waits_for_person(shop, line)
+
+
+def test_a_complaint_does_not_let_one_right_answer_retire_a_rule(fleet: Fleet) -> None:
+    site = fleet.add_site(speedup=1)
+    fleet.write = one_rule
+    site.learn("kettle", "repair")
+    site.learn("toaster", "repair")
+    fleet.write = lambda _: [rule("", action="retire", id="L1", runs=[3])]
+    run = site.begin("disputed", "kettle", "Again.")
+    site.post("step", run=run, n=1, action="respond: replace", observation=WRONG)
+    # A run that ends with its right answer is not searched for complaints.
+    digest = site.post("end", run=run)["digest"]
+    site.post("end", run=digest, outcome="failure", expected="refund")
+    assert read_replies(fleet, site) == [[WRONG]]
+    assert answers_in(site.advice()) == {"kettle": "repair", "toaster": "repair"}
+
+
+def test_a_rejections_short_reason_hides_no_complaint_that_contains_it(fleet: Fleet) -> None:
+    site = fleet.add_site(speedup=1)
+    complaint = "Nein, no, that is not my order."
+    run = site.post("begin", name="ticket", task="The kettle leaks.", tags=[PROJECT], system_prompt=SYSTEM)["run"]
+    site.post("step", run=run, n=1, action='refund_payment {"amount":80}', observation="no", rejected=True)
+    site.post("step", run=run, n=2, action="respond: I cannot refund order 12.", observation=complaint)
+    site.post("end", run=run, outcome="unknown")
+    read_replies(fleet, site)
+    assert complaints_of(site, "ticket") == [complaint]
+
+
+@pytest.mark.parametrize("is_rejection", [True, False])
+def test_feedback_on_a_run_with_a_sites_exception_is_listed_and_reaches_no_writer(
+    fleet: Fleet, is_rejection: bool
+) -> None:
+    site = fleet.add_site(speedup=1)
+    site.daemon.cli("bank", "policy", "fleet", "--trials", "off")
+    fleet.write = lambda _: [rule("Repair a kettle that is over 50 days old.", when=["kettle"])]
+    site.learn("kettle", "repair")
+    [shared] = site.ids()
+    site.daemon.cli("teach", "--personal", "--supersedes", shared, "Repair a kettle that is over 700 days old.")
+    calls = len(site.prompts)
+
+    run = site.begin("local", "kettle")
+    assert "700 days" in site.post("context", query="Decide this warranty claim. Part: kettle.", run=run)["text"]
+    if is_rejection:
+        site.post("step", run=run, n=1, action="replace_item {}", observation="No.", rejected=True, staff_approves=True)
+    else:
+        site.post("step", run=run, n=1, action="respond: replace", observation=WRONG)
+    site.post("end", run=run, outcome="unknown")
+    read_replies(fleet, site)
+
+    [unused] = site.post("mistakes")["unused_feedback"]
+    assert "exception to a shared rule" in unused["reason"]
+    assert len(site.prompts) == calls
