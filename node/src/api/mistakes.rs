@@ -138,7 +138,7 @@ pub(crate) struct MistakeRun {
     pub had_fix: bool,
 }
 
-/// Feedback that the writer has read, and that has changed nothing.
+/// Feedback that has changed nothing.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct UnusedFeedback {
     /// The id that `runs` lists.

@@ -60,7 +60,8 @@ pub(crate) fn render_attempts(mut attempts: Vec<ShownRun>, detail: &Detail, has_
 pub(crate) fn render_remarks(run: &ShownRun, detail: &Detail) -> String {
     match &run.grade.correction {
         Some(correction) if run.place.is_earlier && correction.earlier.is_empty() => {
-            let (label, text) = detail.show(Voice::Grader, correction.texts().join("\n").trim_end());
+            let remark = format!("{}\n{}", correction.latest.text, correction.latest.reason);
+            let (label, text) = detail.show(Voice::Grader, remark.trim_end());
             format!("{label}:\n{}\n", quoted(&text, WHOLE))
         }
         Some(correction) => render_correction(correction),
