@@ -18,6 +18,8 @@ pub(crate) const DIR: &str = "episodes/questions";
 /// Beyond this, the oldest answered questions are deleted, and then the oldest open ones.
 const MAX_QUESTIONS: usize = 1_000;
 const ID_DIGITS: usize = 12;
+/// Enough to tell one run's questions apart. A correction's whole id might be masked as a secret.
+const CONFIRMED_ID_DIGITS: usize = 4;
 
 /// Why a question was asked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -85,7 +87,7 @@ impl Question {
     /// The correction that a yes adds to its run. It lacks the question's text, which may quote another run and must be
     /// erased with that one.
     pub fn confirmation(&self) -> String {
-        format!("The operator answers yes to question {}.", self.id())
+        format!("The operator answers yes to question {}.", &self.id()[..CONFIRMED_ID_DIGITS])
     }
 
     /// The runs whose feedback waits for its answer.

@@ -62,13 +62,14 @@ impl LessonWriter {
 }
 
 /// Adds a question's text to the correction that [confirms](Question::confirmation) it, for this call only.
-fn quote_confirmed(JobInput { grade, job, .. }: &mut JobInput, questions: &[Question]) {
-    let confirmations = Vec::from_iter(questions.iter().map(|it| (it.confirmation(), &it.text)));
-    let grades = job.others.iter_mut().map(|run| &mut run.grade).chain([grade]);
-    for correction in grades.filter_map(|grade| grade.correction.as_mut()) {
+fn quote_confirmed(JobInput { source, grade, job, .. }: &mut JobInput, questions: &[Question]) {
+    let others = job.others.iter_mut().map(|run| (run.id, &mut run.grade));
+    for (run, grade) in others.chain([(source.id(), grade)]) {
+        let Some(correction) = &mut grade.correction else { continue };
         for remark in correction.earlier.iter_mut().chain([&mut correction.latest]) {
-            if let Some((_, text)) = confirmations.iter().find(|(it, _)| remark.text.contains(it.as_str())) {
-                remark.text = format!("{} It was: {text}", remark.text);
+            let confirmed = questions.iter().find(|it| it.run == run && remark.text.contains(&it.confirmation()));
+            if let Some(question) = confirmed {
+                remark.text = format!("{} It was: {}", remark.text, question.text);
             }
         }
     }
