@@ -58,14 +58,14 @@ class Shop:
 
         self.fleet.write = write
 
-    def play(self, reply: str = "", environment: str = "production") -> str:
+    def play(self, reply: str = "", environment: str = "production", **grade: str) -> str:
         name = f"return-{uuid.uuid4().hex[:8]}"
         begun = {"name": name, "task": REQUEST, "tags": [PROJECT], "system_prompt": SYSTEM}
         run = self.site.post("begin", environment=environment, **begun)["run"]
         self.site.post("context", query=REQUEST, run=run, environment=environment)
         for number, (action, observation) in enumerate([*STEPS, ("respond: It is refunded.", reply)], 1):
             self.site.post("step", run=run, n=number, action=action, observation=observation)
-        digest: str = self.site.post("end", run=run, environment=environment)["digest"]
+        digest: str = self.site.post("end", run=run, environment=environment, **grade)["digest"]
         return digest
 
     def start_playbook(self) -> None:
@@ -283,6 +283,83 @@ def test_a_complaint_that_the_run_bears_out_teaches_only_its_own_fix(shop: Shop)
     assert (shop.lines(), shop.questions()) == ({LOOK, CREDIT}, [])
     assert list(shop.mistakes()) == ["Ignores the wished method"]
     assert [beside["text"] in it["text"] for it in shop.site.daemon.cli("review")["lessons"]] == [True]
+
+
+def test_an_ordinary_run_vouches_for_no_change_that_lists_a_complaint(shop: Shop) -> None:
+    shop.script([check(REPLACE)], [finding()])
+    shop.correct()
+    label = shop.label(REPLACE)
+
+    def write(prompt: str) -> str:
+        listed = re.search(r"These runs have new feedback: (\d+)\.", prompt)
+        if listed is None:
+            return json.dumps({"operations": []})
+        own = int(listed[1])
+        others = [number for number in range(1, 10) if number != own]
+        operations = [
+            check(REPLACE, action="retire", id=label),
+            check("Give the whole amount back.", kind="strategy", title="Amounts", runs=[own, *others]),
+            check(RECEIPT, kind="strategy", title="Receipts", runs=others),
+        ]
+        return json.dumps({"findings": [finding(runs=[own], mistake="", fixed_by=[])], "operations": operations})
+
+    shop.fleet.write = write
+    shop.play()
+    shop.complain(DEMAND)
+    assert shop.lines() == {LOOK, REPLACE, RECEIPT}
+    [question] = shop.questions()
+    assert ["whole amount" in it["text"] for it in question["held"]] == [True]
+
+
+def test_a_confirmed_question_is_erased_with_any_run_of_its_prompt(shop: Shop) -> None:
+    shop.script([], [finding(fixed_by=[], question=QUESTION)])
+    other = shop.play()
+    shop.correct()
+    shop.script([], [finding(fixed_by=[])])
+    assert shop.answer("yes")["corrected"]
+    shop.site.read_held_runs()
+    assert "The operator answers yes" in shop.site.prompts[-1]
+    assert QUESTION in shop.site.prompts[-1]
+
+    shop.site.daemon.cli("runs", "drop", other, "--yes")
+    assert not shop.site.daemon.has_on_disk(QUESTION.encode())
+
+
+@pytest.mark.parametrize("change", ["erase", "regrade"])
+def test_feedback_is_listed_if_its_question_goes_with_another_run(shop: Shop, change: str) -> None:
+    def unused() -> list[tuple[str, bool]]:
+        listed = shop.site.post("mistakes")["unused_feedback"]
+        return [(it["run"][:32], "correct the run" in it["reason"]) for it in listed]
+
+    shop.script([check(REPLACE)], [finding(conflict=True)])
+    other = shop.play(outcome="success")
+    run = shop.correct()
+    assert (len(shop.questions()), unused()) == (1, [])
+
+    shop.script()
+    if change == "erase":
+        shop.site.daemon.cli("runs", "drop", other, "--yes")
+    else:
+        shop.site.post("end", run=other, outcome="failure")
+    assert (shop.questions(), unused()) == ([], [(run[:32], True)])
+    shop.play()
+    shop.site.read_held_runs()
+    assert (shop.questions(), unused()) == ([], [(run[:32], True)])
+
+
+def test_an_answer_that_overruns_the_room_of_checks_cuts_none(shop: Shop) -> None:
+    shop.script([check(REPLACE, RECEIPT)], [finding()])
+    shop.correct()
+
+    def filler(item: str) -> list[str]:
+        return [f"Before the final reply, read the order again, and look at {item} {it}." for it in range(10, 53)]
+
+    shortened = check(REPLACE, action="replace", id=shop.label(REPLACE))
+    fitting = [check(*filler(item), title=f"Each {item}") for item in ("part", "item", "line")]
+    shop.script([shortened, *fitting, check(RECEIPT, *filler("page"), title="Receipts")], [finding(mistake="M1")])
+    shop.correct()
+    assert any(b"the checks would have" in it.body for it in shop.fleet.upstream.received)
+    assert {REPLACE, RECEIPT} <= shop.lines()
 
 
 def test_a_question_stays_in_its_environment(shop: Shop) -> None:

@@ -13,7 +13,7 @@ from collections.abc import Callable
 
 import pytest
 
-from claims import PROJECT, Fleet, Site, rule
+from claims import PROJECT, Fleet, Site, lessons_in, rule
 from daemons import Daemon, wait_for
 from gateways import Handler, Json, Received, Upstream, chat
 
@@ -180,6 +180,32 @@ def test_a_mistake_is_followed_across_a_cut_until_its_runs_are_erased(
     shops.agree(lambda it: not it, "the regraded run's mistake to go")
     # The second site asks only if the first one has stalled for its whole turn. An erasure causes no call.
     assert len(shops.comparisons) <= len(shops.sites)
+
+
+@pytest.mark.parametrize("action", ["replace", "retire"])
+def test_a_merge_drops_no_fix(new_daemon: Callable[[], Daemon], upstream: Upstream, action: str) -> None:
+    shops = Shops(new_daemon, upstream, 2)
+    north, south = shops.sites
+    fixes = {FAULTY: [REPLACE], RECEIPT: ["Before the final reply, mention the receipt."]}
+    shops.fleet.split([north], [south])
+    for site, (mistake, [line]) in zip(shops.sites, fixes.items(), strict=True):
+        shops.fail(site, mistake, line)
+
+    def merge(prompt: str) -> list[Json]:
+        checks = [label for label, text in lessons_in(prompt).items() if "Be brief" in text]
+        merged = rule("- Be brief.", "Be brief", title="Returns", when=[], runs=[], action=action)
+        if action == "retire":
+            # A site can retire only its own.
+            return [merged | {"id": label} for label in checks]
+        return [merged | {"id": checks[0], "merges": checks[1:]}]
+
+    shops.fleet.write = merge
+    shops.fleet.heal()
+    wait_for(lambda: any(b"keep all of its lines" in it.body for it in upstream.received), "the objection")
+    for site in shops.sites:
+        site.settle()
+    mistakes = shops.agree(lambda it: times(it) == {FAULTY: 1, RECEIPT: 1}, "both mistakes")
+    assert {name: [line for fix in it["fixes"] for line in fix["lines"]] for name, it in mistakes.items()} == fixes
 
 
 @pytest.mark.parametrize("seed", SEEDS)
