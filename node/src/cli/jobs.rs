@@ -65,10 +65,7 @@ fn text(response: &JobsResponse) -> String {
     parts.extend(load.describe_verdicts());
     parts.extend(load.small_context.clone());
     if let Some(lessons) = waiting_lessons {
-        parts.push(format!(
-            "{} kept back for a person's decision: see 'folklore review'",
-            count(*lessons, "lesson")
-        ));
+        parts.push(format!("{} kept back for a person's decision: see 'folklore review'", count(*lessons, "lesson")));
     }
     let row = |job: &JobView| {
         let state = match job.state {
