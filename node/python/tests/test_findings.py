@@ -325,8 +325,9 @@ def test_a_confirmed_question_is_erased_with_any_run_of_its_prompt(shop: Shop) -
     assert not shop.site.daemon.has_on_disk(QUESTION.encode())
 
 
-@pytest.mark.parametrize("change", ["erase", "regrade"])
-def test_feedback_is_listed_if_its_question_goes_with_another_run(shop: Shop, change: str) -> None:
+def test_a_question_outlasts_another_runs_regrade_and_its_feedback_is_listed_after_that_runs_erasure(
+    shop: Shop,
+) -> None:
     def unused() -> list[tuple[str, bool]]:
         listed = shop.site.post("mistakes")["unused_feedback"]
         return [(it["run"][:32], "correct the run" in it["reason"]) for it in listed]
@@ -337,10 +338,11 @@ def test_feedback_is_listed_if_its_question_goes_with_another_run(shop: Shop, ch
     assert (len(shop.questions()), unused()) == (1, [])
 
     shop.script()
-    if change == "erase":
-        shop.site.daemon.cli("runs", "drop", other, "--yes")
-    else:
-        shop.site.post("end", run=other, outcome="failure")
+    shop.site.post("end", run=other, outcome="failure")
+    shop.site.read_held_runs()
+    assert ([it["run"] for it in shop.questions()], unused()) == ([run], [])
+
+    shop.site.daemon.cli("runs", "drop", other, "--yes")
     assert (shop.questions(), unused()) == ([], [(run[:32], True)])
     shop.play()
     shop.site.read_held_runs()
