@@ -1,5 +1,5 @@
 //! The agent workload. An agent samples a task from a problem family and calls recall. It fails unless it gets a lesson
-//! of that family, and teaches a lesson after failing.
+//! of that family, and teaches a lesson when its failure is pointed out.
 
 pub mod families;
 mod mix;

@@ -110,6 +110,8 @@ pub struct RunEnd {
 #[derive(Debug, Clone, Copy)]
 enum Call {
     Task(usize),
+    /// The failure of this task is pointed out.
+    Feedback(usize),
     Begin(usize),
     End(usize),
     Flap {
@@ -523,6 +525,7 @@ impl<'a> Experiment<'a> {
             }
             match call {
                 Call::Task(task) => self.attempt(task)?,
+                Call::Feedback(task) => self.deliver_feedback(task),
                 Call::Begin(fault) => self.begin(fault),
                 Call::End(fault) => self.end(fault),
                 Call::Flap { fault, down } => {

@@ -5,6 +5,7 @@ pub(crate) mod by_task;
 mod columns;
 pub mod compare;
 mod conclusion;
+mod cost;
 mod csv;
 pub mod grid;
 mod html;
@@ -25,7 +26,7 @@ mod timeline;
 
 use std::{io, path::Path};
 
-use self::{columns::Column, plots::Plot, setting::Setting};
+use self::{columns::Column, cost::Cost, plots::Plot, setting::Setting};
 pub use crate::number::number;
 use crate::{results::StudyResults, scenario::Scenario};
 
@@ -57,6 +58,9 @@ fn write_files(
     put("runs.csv", &csv::runs(columns))?;
     put("summary.csv", &csv::summary(columns))?;
     put("curves.csv", &csv::curves(columns, setting.clock))?;
+    if let Some(cost) = Cost::of(columns) {
+        put("cost.csv", &csv::cost(&cost))?;
+    }
     for plot in plots {
         put(&format!("{}.svg", plot.file), &svg::standalone(&plot.svg))?;
     }

@@ -165,7 +165,8 @@ impl Shrinking<'_> {
     fn times(&mut self) {
         self.repeat_change(|s| {
             let end = s.faults.iter().map(|fault| fault.end_ms().unwrap_or(fault.at_ms) + 1).max().unwrap_or(1);
-            s.run.duration_ms = (s.run.duration_ms / 2).max(end).max(s.workload.start_ms + 1);
+            let idle_ms = s.workload.start_ms.max(s.options.agents.feedback_delay_ms);
+            s.run.duration_ms = (s.run.duration_ms / 2).max(end).max(idle_ms + 1);
         });
         for fault in 0..self.best.faults.len() {
             self.repeat_change(|s| {

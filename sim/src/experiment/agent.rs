@@ -58,8 +58,9 @@ impl Experiment<'_> {
         let whole = |number: Number| !on_disk || disk.is_whole(&self.bank, number);
         let shown = self.memory.recall(self.world.library(), held.unwrap_or(Numbers::EMPTY), &whole, me, &text, k)?;
         let (mut rng, agents) = (seeds::of_attempt(self.seed, number), self.options.agents);
-        let [follows, rates, errs, amends] =
-            [agents.follow_ppm, agents.rate_ppm, self.misrate_ppm(node), agents.amend_ppm]
+        // The order of these draws is part of what a seed means, so a new one goes last.
+        let [follows, rates, errs, amends, gets_feedback] =
+            [agents.follow_ppm, agents.rate_ppm, self.misrate_ppm(node), agents.amend_ppm, agents.feedback_ppm]
                 .map(|ppm| seeds::chance(&mut rng, ppm));
         let own_family = |about: Option<(u32, bool)>| about == Some((family, false));
         let rank = shown.iter().position(|hit| own_family(hit.about));
@@ -89,7 +90,9 @@ impl Experiment<'_> {
             self.write(node, Claim::Rated { lesson_id, verdict, run: None }, None);
         }
         if failed {
-            self.teach(node, task, family);
+            if gets_feedback {
+                self.point_out(number);
+            }
         } else if let Some(at) = followed.filter(|_| amends) {
             self.amend(node, shown[at], number);
         }
@@ -113,7 +116,26 @@ impl Experiment<'_> {
         }
     }
 
-    fn teach(&mut self, node: usize, task: Task, family: u32) {
+    /// Points out the failure of a task, now or after the scenario's delay.
+    fn point_out(&mut self, number: usize) {
+        match self.options.agents.feedback_delay_ms {
+            0 => self.teach(self.tasks[number]),
+            delay_ms => self.call(self.world.now_ms() + delay_ms, Call::Feedback(number)),
+        }
+    }
+
+    /// Teaches the lesson of an earlier failure, as soon as its node runs. Feedback ends with the agents' work, because
+    /// only the Folklore arm goes on after that, and it must come to rest.
+    pub(super) fn deliver_feedback(&mut self, number: usize) {
+        let task = self.tasks[number];
+        let is_in_time = self.world.now_ms() < self.scenario.run.duration_ms;
+        if is_in_time && self.is_ready_or_retries(task.node, Call::Feedback(number)) {
+            self.teach(task);
+        }
+    }
+
+    fn teach(&mut self, task: Task) {
+        let (node, family) = (task.node, task.family as u32);
         let Some(lesson) = self.families.lesson(task.family, task.wording) else { return };
         let id = lesson.id();
         self.memory.declare(&id, family, false);

@@ -2,9 +2,10 @@
 
 use std::fmt::Write;
 
-use super::{columns::Column, setting::Clock};
+use super::{columns::Column, cost::Cost, setting::Clock};
 use crate::{
     figures,
+    measure::stats::Interval,
     sweep::{GridResults, SweepResults},
 };
 
@@ -36,6 +37,19 @@ pub(super) fn summary(columns: &[Column<'_>]) -> String {
                 figure.map_or_else(Default::default, |f| (format!("{:?}", f.unit).to_lowercase(), f.about));
             let (name, arm, about) = (field(name), field(column.name), field(about));
             let _ = writeln!(csv, "{name},{arm},{},{},{},{},{},{unit},{about}", i.mean, i.low, i.high, i.sd, i.n);
+        }
+    }
+    csv
+}
+
+/// With one seed, `low` and `high` are empty.
+pub(super) fn cost(cost: &Cost<'_>) -> String {
+    let mut csv = String::from("figure,arm,against,difference,low,high,seeds\n");
+    for comparison in &cost.comparisons {
+        for row in &comparison.rows {
+            let Interval { mean, low, high, n, .. } = row.difference;
+            let ends = if n > 1 { format!("{low},{high}") } else { ",".into() };
+            let _ = writeln!(csv, "{},{},{},{mean},{ends},{n}", row.figure, cost.subject.name, comparison.other.name);
         }
     }
     csv

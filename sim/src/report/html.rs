@@ -5,6 +5,7 @@ use std::fmt::Write;
 use super::{
     columns::Column,
     conclusion,
+    cost::Cost,
     labels::{self, value},
     plots::Plot,
     setting::Setting,
@@ -110,6 +111,9 @@ pub(super) fn page(study: &StudyResults, setting: &Setting, plots: &[Plot]) -> S
     );
     legend(&mut html, &columns);
     verdicts(&mut html, &results.verdicts);
+    if let Some(cost) = Cost::of(&columns) {
+        cost_table(&mut html, &cost);
+    }
     html.push_str("<div class=\"cards\">\n");
     HEADLINES.iter().for_each(|name| card(&mut html, &columns, name));
     html.push_str("</div>\n");
@@ -146,6 +150,19 @@ pub(super) fn with_interval(name: &str, i: &Interval) -> String {
         return mean;
     }
     format!("{mean} <span class=\"interval\">[{}, {}]</span>", value(name, i.low), value(name, i.high))
+}
+
+fn cost_table(html: &mut String, cost: &Cost<'_>) {
+    let _ = writeln!(html, "<h2>{}</h2>\n<div class=\"scroll\"><table>", cost.title());
+    for (index, (label, cells)) in cost.table().iter().enumerate() {
+        let tag = if index == 0 { "th" } else { "td" };
+        let _ = write!(html, "<tr class=\"line\"><{tag}>{label}</{tag}>");
+        for cell in cells {
+            let _ = write!(html, "<{tag}>{cell}</{tag}>");
+        }
+        html.push_str("</tr>\n");
+    }
+    let _ = writeln!(html, "</table></div>\n<p class=\"soft\">{}</p>", cost.method());
 }
 
 fn card(html: &mut String, columns: &[Column<'_>], name: &str) {

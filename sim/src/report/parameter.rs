@@ -10,7 +10,7 @@ use crate::{
 const MIN_LOG_RATIO: f64 = 100.0;
 
 /// The names of keys, by their table and their last part.
-const NAMES: [(&str, &str, &str); 30] = [
+const NAMES: [(&str, &str, &str); 32] = [
     ("run", "duration", "length of the run"),
     ("run", "settle", "idle time at the end"),
     ("site", "nodes", "nodes"),
@@ -30,6 +30,8 @@ const NAMES: [(&str, &str, &str); 30] = [
     ("agents", "rate", "share of followed lessons rated"),
     ("agents", "misrate", "share of wrong ratings"),
     ("agents", "amend", "share of followed lessons replaced"),
+    ("agents", "feedback", "share of failures pointed out"),
+    ("agents", "feedback_delay", "time until a failure is pointed out"),
     ("collusion", "keys", "signing keys per hostile node"),
     ("mailbox", "every", "time between mailbox syncs"),
     ("shift", "for", "length of the shift"),

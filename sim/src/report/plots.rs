@@ -3,6 +3,7 @@
 use super::{
     axis::Axis,
     columns::{self, Column},
+    cost::Cost,
     plot::{Chart, Marks, Series},
     site_map, space_time,
     timeline::Timeline,
@@ -83,6 +84,9 @@ pub(super) fn all(study: &StudyResults, scenario: &Scenario) -> Vec<Plot> {
 
     let sites = site_map::picture(scenario, options.mailbox.map(|mailbox| mailbox.host));
     let mut plots = vec![Plot { file: "site-map", svg: sites }];
+    if let Some(cost) = Cost::of(&columns) {
+        plots.push(Plot { file: "cost", svg: cost.picture() });
+    }
     let charts =
         [("timeline", timeline), ("repeat-failures", sums), ("convergence", convergence), ("held-share", held)];
     for (file, chart) in charts {

@@ -73,6 +73,7 @@ fn rules() -> String {
         rules += &format!(".plot .{name}{{stroke:var(--{name})}}\n");
         rules += &format!(".plot .{name}-band{{fill:var(--{name});opacity:.13}}\n");
         rules += &format!(".plot .{name}-bar{{stroke:var(--{name});stroke-width:1;opacity:.55}}\n");
+        rules += &format!(".plot .{name}-range{{stroke:var(--{name});stroke-width:2}}\n");
         rules += &format!(".plot .{name}-text{{fill:var(--{name})}}\n");
     }
     rules

@@ -1,10 +1,15 @@
-//! The terminal summary: the conclusion, headline metrics and expectation results.
+//! The terminal summary: the conclusion, headline metrics, the cost in repeat failures and expectation results.
 
 use std::fmt::Write;
 
 use textwrap::{Options, WordSplitter};
 
-use super::{columns::Column, conclusion, labels, number};
+use super::{
+    columns::{self, Column},
+    conclusion,
+    cost::Cost,
+    labels, number,
+};
 use crate::results::{StudyResults, Verdict};
 
 /// Lines of prose are wrapped at this many characters.
@@ -68,14 +73,19 @@ const SHOWN: [&str; 55] = [
     "poison.blast_radius",
 ];
 
-/// The conclusion, a table with a column for each arm and baseline, and the verdicts.
+/// The conclusion, a table with a column for each arm and baseline, the cost in repeat failures, and the verdicts.
 pub fn summary(study: &StudyResults) -> String {
     let (results, columns) = (&study.results, Column::all(study));
     let mut text = wrapped(&conclusion::of_study(study));
     let _ = writeln!(text, "\n{}: {}", results.scenario, results.about);
     let _ = writeln!(text, "{} of {} seeds\n", results.seeds.len(), results.seeds_asked);
     text.push_str(&legend(&columns));
-    let shown: Vec<_> = SHOWN.into_iter().filter(|name| columns.iter().any(|it| it.mean(name).is_some())).collect();
+    let mut shown = SHOWN.to_vec();
+    if !columns::options(results).agents.has_perfect_feedback() {
+        // Repeat failures leave out the problems that nobody has pointed out yet.
+        shown.insert(0, "failure_rate");
+    }
+    shown.retain(|name| columns.iter().any(|it| it.mean(name).is_some()));
     let names = columns.iter().map(|column| column.name.to_owned());
     let mut rows = vec![("mean ± half of the 95% interval".to_owned(), names.collect())];
     for name in &shown {
@@ -90,7 +100,18 @@ pub fn summary(study: &StudyResults) -> String {
             ratio.map_or("–".into(), |i| format!("{} ({} to {})", number(i.mean), number(i.low), number(i.high)));
         let _ = writeln!(text, "\nreal against simulated, {name}: {real} s against {simulated} s, ratio {ratio}");
     }
+    if let Some(cost) = Cost::of(&columns) {
+        let _ = write!(text, "\n{}", cost_table(&cost));
+    }
     text + "\n" + &verdicts(&results.verdicts)
+}
+
+fn cost_table(cost: &Cost<'_>) -> String {
+    let mut text = format!("{}\n{}\n", cost.title(), cost.method());
+    for line in aligned(&cost.table()) {
+        let _ = writeln!(text, "{line}");
+    }
+    text
 }
 
 /// One line for each arm and baseline, then a blank one.

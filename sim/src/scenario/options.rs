@@ -148,7 +148,7 @@ impl Shift {
     }
 }
 
-/// What agents do with an injected lesson. Probabilities are in parts per million.
+/// What agents do with an injected lesson, and what feedback they get. Probabilities are in parts per million.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Behaviour {
@@ -160,11 +160,29 @@ pub struct Behaviour {
     pub misrate_ppm: u32,
     /// Share of followed lessons that the agent replaces by a correction, per million.
     pub amend_ppm: u32,
+    /// Share of failures that are ever pointed out, per million. The others teach nothing.
+    pub feedback_ppm: u32,
+    /// The time from a failure until it is pointed out, in milliseconds.
+    pub feedback_delay_ms: u64,
+}
+
+impl Behaviour {
+    /// Whether every failure is pointed out at once.
+    pub(crate) fn has_perfect_feedback(&self) -> bool {
+        self.feedback_ppm == 1_000_000 && self.feedback_delay_ms == 0
+    }
 }
 
 impl Default for Behaviour {
     fn default() -> Self {
-        Self { follow_ppm: 1_000_000, rate_ppm: 0, misrate_ppm: 0, amend_ppm: 0 }
+        Self {
+            follow_ppm: 1_000_000,
+            rate_ppm: 0,
+            misrate_ppm: 0,
+            amend_ppm: 0,
+            feedback_ppm: 1_000_000,
+            feedback_delay_ms: 0,
+        }
     }
 }
 

@@ -52,7 +52,7 @@ pub(super) fn scenario(name: &str, file: schema::File, root: &Place<'_>) -> Resu
     };
     let options = Options {
         central_cache,
-        agents: agents(file.agents),
+        agents: agents(file.agents, &root.key("agents"), &scenario.run)?,
         sites: site_behaviours,
         bank: bank(file.bank, &root.key("bank"), &scenario.sites)?,
         changes: root.key("policy").each(file.policy, |table, place| policy(table, place, &scenario))?,
@@ -199,14 +199,19 @@ fn workload(table: schema::Workload, place: &Place<'_>, run: &Run) -> Result<Wor
     })
 }
 
-fn agents(table: schema::Agents) -> Behaviour {
+fn agents(table: schema::Agents, place: &Place<'_>, run: &Run) -> Result<Behaviour> {
     let base = Behaviour::default();
-    Behaviour {
+    let feedback_delay_ms = table.feedback_delay.map_or(base.feedback_delay_ms, |it| it.0);
+    let expected = format!("shorter than the run's `duration`, which is {}", units::duration_text(run.duration_ms));
+    place.key("feedback_delay").require(feedback_delay_ms < run.duration_ms, expected)?;
+    Ok(Behaviour {
         follow_ppm: table.follow.map_or(base.follow_ppm, |it| it.0),
         rate_ppm: table.rate.map_or(base.rate_ppm, |it| it.0),
         misrate_ppm: table.misrate.map_or(base.misrate_ppm, |it| it.0),
         amend_ppm: table.amend.map_or(base.amend_ppm, |it| it.0),
-    }
+        feedback_ppm: table.feedback.map_or(base.feedback_ppm, |it| it.0),
+        feedback_delay_ms,
+    })
 }
 
 fn bank(table: schema::Bank, place: &Place<'_>, sites: &[Site]) -> Result<BankSetup> {

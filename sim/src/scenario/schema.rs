@@ -162,6 +162,8 @@ pub(super) struct Agents {
     pub rate: Option<Share>,
     pub misrate: Option<Share>,
     pub amend: Option<Share>,
+    pub feedback: Option<Share>,
+    pub feedback_delay: Option<Duration>,
 }
 
 #[derive(Default, Deserialize)]

@@ -183,6 +183,8 @@ fn agents(agents: Behaviour) -> Table {
         .changed("rate", agents.rate_ppm, base.rate_ppm, share)
         .changed("misrate", agents.misrate_ppm, base.misrate_ppm, share)
         .changed("amend", agents.amend_ppm, base.amend_ppm, share)
+        .changed("feedback", agents.feedback_ppm, base.feedback_ppm, share)
+        .changed("feedback_delay", agents.feedback_delay_ms, base.feedback_delay_ms, duration)
 }
 
 fn bank(bank: &BankSetup, sites: &[Site]) -> Table {

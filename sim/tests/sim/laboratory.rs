@@ -124,7 +124,7 @@ fn a_report_is_a_page_that_needs_nothing_beside_it_and_files_for_other_programs(
     let read =
         |name: &str| std::fs::read_to_string(directory.join(name)).unwrap_or_else(|error| panic!("{name}: {error}"));
     let page = read("report.html");
-    for part in ["timeline", "convergence", "space-time", "site-map", "held-share", "repeat-failures"] {
+    for part in ["timeline", "convergence", "space-time", "site-map", "held-share", "repeat-failures", "cost"] {
         assert!(page.contains(&format!("<figure id=\"{part}\">")), "{part}");
         let svg = read(&format!("{part}.svg"));
         assert!(svg.starts_with("<?xml") && svg.trim_end().ends_with("</svg>"), "{part}");

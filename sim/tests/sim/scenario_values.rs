@@ -34,6 +34,7 @@ fn each_key_sets_its_own_field() {
         (&scenario.expect, "arm: Central, of: Some(Oracle), at_least: Some(1.0), at_most: Some(2.5), interval: true"),
         (&options.central_cache, "true"),
         (&options.agents, "follow_ppm: 100000, rate_ppm: 200000, misrate_ppm: 300000"),
+        (&options.agents, "feedback_ppm: 400000, feedback_delay_ms: 5000"),
         (&options.bank, "public: true, invited: [3, 4], author_quota: Some(1), unvouched_quota: Some(2)"),
         (&options.bank, "defences: false, plant: Some(ServeRemoved)"),
         (&options.changes, "at_ms: 1000, action: Purge, nodes: [3]"),
