@@ -348,6 +348,35 @@ def test_three_sites_merge_text_and_routines_in_one_call_and_keep_code_by_its_id
     assert sum("(to merge)" in prompt for site in sites for prompt in site.prompts) == 1
 
 
+def test_routines_that_exceed_one_prompt_are_merged_without_an_objection(fleet: Fleet) -> None:
+    names = ["count_keels", "count_masts"]
+    padding = "\n  ".join(["// This line only takes room in the prompt."] * 120)
+    sites = [fleet.add_site() for _ in range(5)]
+    fleet.split(*([site] for site in sites))
+    for site, office in zip(sites, ["North", "South", "East", "West", "Middle"], strict=True):
+        code = with_line(f"// {office}.\n  {padding}")
+        with yard_at(site) as yard:
+            Desk(fleet, site, yard).write([routine(code.replace("count_repairs", it), title=it) for it in names])
+        assert len(routines_at(site)) == len(names)
+
+    def merge(prompt: str) -> list[Json]:
+        operations = []
+        for name in names:
+            first, *others = [label for label, text in lessons_in(prompt).items() if f"function* {name}(" in text]
+            if others:
+                operations.append(routine("", action="replace", id=first, merges=others, runs=[], text=""))
+        return operations
+
+    fleet.write = merge
+    fleet.heal()
+    wait_for(lambda: all(len(site.ids()) == 2 and site.ids() == sites[0].ids() for site in sites), "the merges")
+    assert [it["title"] for it in routines_at(sites[0])] == names
+    requests = [it.json["messages"] for it in fleet.upstream.received if it.method == "POST"]
+    merges = [messages for messages in requests if "(to merge)" in messages[1]["content"]]
+    assert len(merges) > 1
+    assert [messages[-1]["content"] for messages in merges if len(messages) > 2] == []
+
+
 @pytest.mark.parametrize(
     ("agent", "size"), [(SCRIPTING_CLERK, "one task gets may have 3000"), (CLERK, "may have 6000")]
 )

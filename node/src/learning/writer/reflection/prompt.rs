@@ -104,7 +104,12 @@ impl Reflection {
         let mut text_room = LESSONS_BYTES / divisor;
         let mut routines_room = ROUTINES_BYTES / divisor;
         let mut checks_room = CHECKS_BYTES / divisor;
-        for (position, known) in self.known.iter_mut().enumerate() {
+        let mut by_priority = Vec::from_iter(&mut self.known);
+        if self.input.source.is_merge() {
+            // The result is this site's, so a later call would not merge it with a part that this site wrote earlier.
+            by_priority.sort_by_key(|known| !(known.is_own && known.track.is_some()));
+        }
+        for (position, known) in by_priority.into_iter().enumerate() {
             let former = known.former.as_ref().map_or(0, |former| former.content.len());
             let better = known.better.as_ref().map_or(0, |better| better.content.len());
             let description = known.routine.as_ref().map_or(0, |routine| routine.description.len());

@@ -180,7 +180,7 @@ fn fit_checks(reflection: &Reflection, checked: &mut Checked) {
     if !checked.operations.iter().any(|it| matches!(it, Operation::Write(note) if note.is_check)) {
         return;
     }
-    let size_after = |operations: &[Operation]| room::checks_size(&reflection.known, operations);
+    let size_after = |operations: &[Operation]| room::checks_size(reflection, operations);
     let room = Room { limit: REFUSED_CHECK_CHARS, size_after: &size_after };
     let count = checked.operations.len();
     room.enforce(checked, |size| {
@@ -217,7 +217,7 @@ fn refuse_all(checked: &mut Checked, is_faulty: impl Fn(&Operation) -> bool) {
 }
 
 fn fit_text(place: &Place, reflection: &Reflection, checked: &mut Checked) {
-    let size_after = |operations: &[Operation]| room::text_size(place, &reflection.known, operations);
+    let size_after = |operations: &[Operation]| room::text_size(place, reflection, operations);
     Room { limit: REFUSED_CHARS, size_after: &size_after }.enforce(checked, |size| {
         let whose = room::whose(place, reflection);
         format!("the playbook{whose} would have {size} characters: merge and cut it to {MAX_CHARS}")

@@ -274,7 +274,7 @@ fn about_lesson(known: &KnownLesson) -> String {
 
 fn sizes(shown: &Reflection) -> String {
     let parts = shown.known.iter().filter(|it| it.track.is_some() && !it.is_check);
-    let sizes = BTreeMap::from_iter(parts.map(|it| (it.place_label.as_str(), text_size(&it.place, &shown.known, &[]))));
+    let sizes = BTreeMap::from_iter(parts.map(|it| (it.place_label.as_str(), text_size(&it.place, shown, &[]))));
     let mut text = format!("The playbook's texts have {} characters now", sizes.values().sum::<usize>());
     if sizes.len() > 1 {
         let each = Vec::from_iter(sizes.iter().map(|(label, size)| format!("{size} for {label}")));
@@ -302,7 +302,7 @@ fn sizes(shown: &Reflection) -> String {
 
 /// Empty unless the playbook has checks, or the job may write some.
 fn about_checks(shown: &Reflection) -> String {
-    let size = checks_size(&shown.known, &[]);
+    let size = checks_size(shown, &[]);
     if size == 0 && !shown.input.has_feedback() {
         return String::new();
     }

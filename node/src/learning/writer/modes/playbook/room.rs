@@ -41,13 +41,18 @@ impl Room<'_> {
     }
 }
 
-/// The playbook's lessons at a place after some operations: the `known` ones that stay, and the new ones.
+/// The playbook's lessons at a place after some operations: the existing ones that stay, and the new ones.
+///
+/// A merge answers only for the lessons that fit its prompt. It cannot add any, and a later call merges the others.
 pub(super) fn lessons_at<'a>(
     place: &Place,
-    known: &'a [KnownLesson],
+    shown: &'a Reflection,
     operations: &'a [Operation],
 ) -> (Vec<&'a KnownLesson>, Vec<&'a Note>) {
-    let mut kept = Vec::from_iter(known.iter().filter(|it| it.track.is_some() && it.place.is_like(place)));
+    let mut kept = Vec::from_iter(shown.known.iter().filter(|it| it.track.is_some() && it.place.is_like(place)));
+    if shown.input.source.is_merge() {
+        kept.retain(|it| it.is_shown);
+    }
     let mut written: Vec<&Note> = Vec::new();
     for operation in operations.iter().filter(|it| matches!(it, Operation::Write(_) | Operation::Retire(_))) {
         kept.retain(|it| !operation.subjects().contains(&it.id));
@@ -60,10 +65,10 @@ pub(super) fn lessons_at<'a>(
     (kept, written)
 }
 
-/// The characters of a place's text among `known`, after some operations. A person's notes on a tool or a host take none of
-/// the writer's room, because an imported file may be of any length.
-pub(super) fn text_size(place: &Place, known: &[KnownLesson], operations: &[Operation]) -> usize {
-    let (kept, written) = lessons_at(place, known, operations);
+/// The characters of a place's text after some operations. A person's notes on a tool or a host take none of the
+/// writer's room, because an imported file may be of any length.
+pub(super) fn text_size(place: &Place, shown: &Reflection, operations: &[Operation]) -> usize {
+    let (kept, written) = lessons_at(place, shown, operations);
     let takes_room = |it: &&KnownLesson| {
         it.routine.is_none() && !it.is_check && (it.place == Place::Agent || it.correction.is_none())
     };
@@ -72,9 +77,9 @@ pub(super) fn text_size(place: &Place, known: &[KnownLesson], operations: &[Oper
     kept.chain(written).map(|text| text.chars().count()).sum()
 }
 
-/// The characters of the checks among `known`, after some operations.
-pub(super) fn checks_size(known: &[KnownLesson], operations: &[Operation]) -> usize {
-    let (kept, written) = lessons_at(&Place::Agent, known, operations);
+/// The characters of the checks after some operations.
+pub(super) fn checks_size(shown: &Reflection, operations: &[Operation]) -> usize {
+    let (kept, written) = lessons_at(&Place::Agent, shown, operations);
     let kept = kept.into_iter().filter(|it| it.is_check).map(|it| &it.content);
     let written = written.into_iter().filter(|it| it.is_check).map(|it| &it.text);
     kept.chain(written).map(|text| text.chars().count()).sum()

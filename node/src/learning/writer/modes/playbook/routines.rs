@@ -199,8 +199,8 @@ fn example_options(example: &Value) -> Result<Option<String>, String> {
 }
 
 /// The name and the size of each routine that a place has after some operations.
-fn routines_at<'a>(place: &Place, known: &'a [KnownLesson], operations: &'a [Operation]) -> Vec<(&'a str, usize)> {
-    let (kept, written) = room::lessons_at(place, known, operations);
+fn routines_at<'a>(place: &Place, shown: &'a Reflection, operations: &'a [Operation]) -> Vec<(&'a str, usize)> {
+    let (kept, written) = room::lessons_at(place, shown, operations);
     let kept = kept.into_iter().filter(|it| it.routine.is_some()).map(|it| (&it.title, &it.content));
     let written = written.into_iter().filter(|it| it.is_routine()).map(|it| (&it.title, &it.text));
     kept.chain(written).map(|(name, code)| (name.as_str(), code.chars().count())).collect()
@@ -209,12 +209,11 @@ fn routines_at<'a>(place: &Place, known: &'a [KnownLesson], operations: &'a [Ope
 /// Checks that a place's routines differ in their names, and fit their room.
 pub(super) fn review(place: &Place, shown: &Reflection, checked: &mut Checked) {
     let namesakes = |operations: &[Operation]| {
-        let names = Vec::from_iter(routines_at(place, &shown.known, operations).into_iter().map(|(name, _)| name));
+        let names = Vec::from_iter(routines_at(place, shown, operations).into_iter().map(|(name, _)| name));
         names.len() - BTreeSet::from_iter(&names).len()
     };
-    let count = |operations: &[Operation]| routines_at(place, &shown.known, operations).len();
-    let size =
-        |operations: &[Operation]| routines_at(place, &shown.known, operations).iter().map(|it| it.1).sum::<usize>();
+    let count = |operations: &[Operation]| routines_at(place, shown, operations).len();
+    let size = |operations: &[Operation]| routines_at(place, shown, operations).iter().map(|it| it.1).sum::<usize>();
     let whose = room::whose(place, shown);
     Room { limit: 0, size_after: &namesakes }.enforce(checked, |_| {
         format!("two routines{whose} would have one name: replace the existing ones, or choose another name")
