@@ -207,6 +207,13 @@ impl Mistakes {
         Ok(known)
     }
 
+    /// Lists a run's feedback as having changed nothing, in place of its earlier occurrences.
+    pub fn record_unused(&self, bank: &BankId, run: &MistakenRun, reason: &str) -> ApiResult<()> {
+        let effect = Effect::Nothing(reason.to_owned());
+        let occurrence = Occurrence { mistake: None, had_fix: false, effect, line: None };
+        self.record(bank, run, vec![occurrence]).map(drop)
+    }
+
     /// Durably replaces a run's earlier occurrences. Returns the mistake of each, which is `None` if it has none, if its
     /// name is blank, or if its id is not one of this agent's.
     pub fn record(

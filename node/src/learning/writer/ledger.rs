@@ -64,6 +64,11 @@ pub(super) fn objected(bank: &BankId, transcript: &str) -> Key {
     key(&format!("objected {bank} {transcript}"))
 }
 
+/// Set for a run that was given its site's exception, to the [`fingerprint`] of its listed rejections and complaints.
+pub(super) fn follows_exception(bank: &BankId, transcript: &str) -> Key {
+    key(&format!("follows exception {bank} {transcript}"))
+}
+
 /// Set once the writer has answered a prompt in which a run was new.
 pub(super) fn read(run: &SourceId) -> Key {
     key(&format!("read {run}"))

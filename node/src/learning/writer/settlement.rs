@@ -30,7 +30,7 @@ use crate::{
         source_id::SourceId,
         worker::{ModelError, Subject},
     },
-    mistakes::{Effect, MistakeId, MistakeRef, MistakenRun, Occurrence},
+    mistakes::{MistakeId, MistakeRef, MistakenRun, Occurrence},
 };
 
 /// A person is asked once so many runs have made a mistake although they had its fix.
@@ -99,13 +99,7 @@ impl LessonWriter {
             return Ok(());
         }
         for run in shown.runs_with_feedback().iter().filter(|run| run.needs_reply()) {
-            let effect = Effect::Nothing(reason.to_owned());
-            let occurrence = Occurrence { mistake: None, had_fix: false, effect, line: None };
-            self.mistakes.record(
-                &shown.input.source.bank,
-                &mistaken_run(&self.ingest, shown, run),
-                vec![occurrence],
-            )?;
+            self.mistakes.record_unused(&shown.input.source.bank, &mistaken_run(&self.ingest, shown, run), reason)?;
         }
         Ok(())
     }

@@ -37,11 +37,10 @@ impl Intake {
         self.replies.add(&case, model)?;
         let feedback = self.keep_feedback_in(&case)?;
         case.input.grade.complaints = feedback.complaints();
-        let objections = Vec::from_iter(feedback.objections().map(ToString::to_string));
         let bank = case.input.source.bank;
         let objected = ledger::objected(&bank, &case.identity);
-        let fingerprint = ledger::fingerprint(&objections.join("\0"));
-        if objections.is_empty() || Ledger::new(self.ingest.store()).get(&objected) == fingerprint {
+        let fingerprint = objections_fingerprint(&feedback);
+        if feedback.objections().next().is_none() || Ledger::new(self.ingest.store()).get(&objected) == fingerprint {
             return self.take_planned(plan, case, trial);
         }
 
@@ -106,4 +105,10 @@ fn attach_corrections(grade: &mut CaseGrade, feedback: &RunFeedback) {
         grade.is_corrected_in_words = correction.is_in_words();
         grade.correction = Some(correction);
     }
+}
+
+/// The ledger's value for a run's rejections and complaints.
+pub(super) fn objections_fingerprint(feedback: &RunFeedback) -> u64 {
+    let objections = Vec::from_iter(feedback.objections().map(ToString::to_string));
+    ledger::fingerprint(&objections.join("\0"))
 }

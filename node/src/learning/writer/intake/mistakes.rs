@@ -1,6 +1,6 @@
 //! Consults the ledger of mistakes about a run with feedback, and lists the feedback that no writer may learn from.
 
-use super::Intake;
+use super::{Intake, feedback::objections_fingerprint};
 use crate::{
     api::ApiResult,
     learning::{
@@ -11,7 +11,6 @@ use crate::{
             ledger::{self, Ledger},
         },
     },
-    mistakes::{Effect, Occurrence},
 };
 
 const NO_PLAYBOOK: &str = "a user has complained, and only the writer of a playbook reads complaints; \
@@ -41,9 +40,7 @@ impl Intake {
         if complaints.is_empty() || grade.correction.is_some() || !is_new {
             return Ok(());
         }
-        let effect = Effect::Nothing(NO_PLAYBOOK.to_owned());
-        let occurrence = Occurrence { mistake: None, had_fix: false, effect, line: None };
-        self.mistakes.record(&source.bank, &source.mistaken_run(), vec![occurrence]).map(drop)
+        self.mistakes.record_unused(&source.bank, &source.mistaken_run(), NO_PLAYBOOK)
     }
 
     /// Lists the rejections and complaints of a run that was given its site's exception, and so teaches no shared lesson.
@@ -53,17 +50,14 @@ impl Intake {
             return Ok(());
         }
         let feedback = self.keep_feedback_in(case)?;
-        let objections = Vec::from_iter(feedback.objections().map(ToString::to_string));
-        let fingerprint = ledger::fingerprint(&objections.join("\0"));
-        let listed = exception_key(case);
+        let fingerprint = objections_fingerprint(&feedback);
+        let listed = ledger::follows_exception(&source.bank, &case.identity);
         let ledger = Ledger::new(self.ingest.store());
         if ledger.get(&listed) != fingerprint {
             // The writer may have read them before the run was given the exception.
             let was_read = ledger.get(&ledger::objected(&source.bank, &case.identity)) == fingerprint;
-            if !objections.is_empty() && !was_read {
-                let effect = Effect::Nothing(FOLLOWS_EXCEPTION.to_owned());
-                let occurrence = Occurrence { mistake: None, had_fix: false, effect, line: None };
-                self.mistakes.record(&source.bank, &source.mistaken_run(), vec![occurrence])?;
+            if feedback.objections().next().is_some() && !was_read {
+                self.mistakes.record_unused(&source.bank, &source.mistaken_run(), FOLLOWS_EXCEPTION)?;
             }
             self.queue.update(source.bank, [(listed, fingerprint)])?;
         }
@@ -73,11 +67,6 @@ impl Intake {
 
     /// Whether a run has come as one that was given its site's exception.
     pub fn has_followed_exception(&self, case: &CapturedRun) -> bool {
-        Ledger::new(self.ingest.store()).get(&exception_key(case)) != 0
+        Ledger::new(self.ingest.store()).get(&ledger::follows_exception(&case.input.source.bank, &case.identity)) != 0
     }
-}
-
-/// Set for a run that was given an exception, to the fingerprint of its listed rejections and complaints.
-fn exception_key(case: &CapturedRun) -> ledger::Key {
-    ledger::fingerprint(&format!("follows exception {} {}", case.input.source.bank, case.identity)).to_le_bytes()
 }
