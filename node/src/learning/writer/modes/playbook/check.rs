@@ -9,13 +9,15 @@ use regex::Regex;
 use serde_json::json;
 
 use super::{
-    MAX_CHARS, MAX_CHECK_CHARS, Playbook, places,
+    MAX_CHARS, Playbook,
+    check_guards::{KEEP_CHECK, fit_checks, is_check, may_cut_checks, refuse_lossy_merge},
+    places,
     room::{self, Room},
     routines::{self, Mentions},
 };
 use crate::{
     learning::lines::{self, Rewrite},
-    learning::run_log::{grade::CaseGrade, source::Inquiry},
+    learning::run_log::grade::CaseGrade,
     learning::writer::{
         input::JobInput,
         modes::rules,
@@ -32,8 +34,6 @@ const LIMITS: Limits = Limits { operations: 16, words: 400, chars: 3_000 };
 const LIMITS_WITH_ROUTINES: Limits = Limits { operations: 24, ..LIMITS };
 /// A model counts characters badly, so a playbook is refused only well above the size that it is told.
 const REFUSED_CHARS: usize = MAX_CHARS + MAX_CHARS / 4;
-const REFUSED_CHECK_CHARS: usize = MAX_CHECK_CHARS + MAX_CHECK_CHARS / 4;
-const KEEP_CHECK: &str = "only feedback can take anything out of a check: keep all of its lines";
 
 impl Checks for Playbook {
     fn form(&self, input: &JobInput) -> AnswerForm {
@@ -115,10 +115,7 @@ impl Checks for Playbook {
         if reflection.input.source.is_merge() {
             let merged = reflection.known.iter().filter(|it| it.routine.is_some() && it.correction.is_none());
             rooms.extend(merged.map(|it| (it.place.clone(), true)));
-            if loses_check_lines(&reflection.known, &checked.operations) {
-                checked.problems.push(KEEP_CHECK.into());
-                refuse_all(checked, |operation| !changed_checks(&reflection.known, operation).is_empty());
-            }
+            refuse_lossy_merge(reflection, checked);
         }
         fit_checks(reflection, checked);
         for (place, is_for_routines) in rooms {
@@ -128,91 +125,6 @@ impl Checks for Playbook {
                 fit_text(&place, reflection, checked);
             }
         }
-    }
-}
-
-/// Whether a job may drop a check or some of its lines. One that only saves turns may not.
-fn may_cut_checks(input: &JobInput) -> bool {
-    input.has_feedback() || matches!(input.source.inquiry, Some(Inquiry::Merge { .. } | Inquiry::Revision { .. }))
-}
-
-/// Whether a note is a check. The next version of a part keeps that part's kind, and so its room.
-fn is_check(note: &Note, change: &Change<'_>, input: &JobInput) -> Result<bool, String> {
-    let checks = Vec::from_iter(change.old.iter().filter(|old| old.is_check));
-    let has_other_part = change.old.iter().any(|old| old.track.is_some() && !old.is_check);
-    if checks.is_empty() {
-        return Ok(change.value["kind"] == "check" && input.has_feedback() && !has_other_part);
-    }
-    if has_other_part {
-        return Err("merge a check only with other checks".into());
-    }
-    let old_lines: usize = checks.iter().map(|old| old.content.lines().count()).sum();
-    if note.text.lines().count() < old_lines && !may_cut_checks(input) {
-        return Err(KEEP_CHECK.into());
-    }
-    Ok(true)
-}
-
-/// Whether a merge's answer has lost a line of a check. It may reword lines, and join those that two checks share, so
-/// only their number can tell.
-fn loses_check_lines(known: &[KnownLesson], operations: &[Operation]) -> bool {
-    let mut written_lines = 0;
-    let mut most_replaced_lines = 0;
-    let mut has_gain = false;
-    let mut retires_check = false;
-    for operation in operations {
-        let Some(old_lines) = changed_checks(known, operation).iter().map(|it| it.content.lines().count()).max() else {
-            continue;
-        };
-        if let Operation::Write(note) = operation {
-            let new_lines = note.text.lines().count();
-            written_lines += new_lines;
-            most_replaced_lines = most_replaced_lines.max(old_lines);
-            has_gain |= new_lines > old_lines;
-        } else {
-            retires_check = true;
-        }
-    }
-    written_lines < most_replaced_lines || (retires_check && !has_gain)
-}
-
-fn fit_checks(reflection: &Reflection, checked: &mut Checked) {
-    if !checked.operations.iter().any(|it| matches!(it, Operation::Write(note) if note.is_check)) {
-        return;
-    }
-    let size_after = |operations: &[Operation]| room::checks_size(reflection, operations);
-    let room = Room { limit: REFUSED_CHECK_CHARS, size_after: &size_after };
-    let count = checked.operations.len();
-    room.enforce(checked, |size| {
-        format!(
-            "the checks would have {size} characters: join those with one cause, and shorten all to {MAX_CHECK_CHARS}"
-        )
-    });
-    if checked.operations.len() < count {
-        // A line that one operation takes out may have moved into a refused one.
-        refuse_all(checked, |operation| cuts_check(&reflection.known, operation));
-        room.refuse_excess(checked);
-    }
-}
-
-/// The existing checks that an operation replaces or retires.
-fn changed_checks<'k>(known: &'k [KnownLesson], operation: &Operation) -> Vec<&'k KnownLesson> {
-    if !matches!(operation, Operation::Write(_) | Operation::Retire(_)) {
-        return Vec::new();
-    }
-    known.iter().filter(|it| it.is_check && operation.subjects().contains(&it.id)).collect()
-}
-
-/// Whether an operation drops or rewords a line of an existing check.
-fn cuts_check(known: &[KnownLesson], operation: &Operation) -> bool {
-    let written = if let Operation::Write(note) = operation { note.text.as_str() } else { "" };
-    let is_dropped = |line: &str| !written.lines().any(|other| lines::is_same(line, other));
-    changed_checks(known, operation).iter().any(|old| old.content.lines().any(is_dropped))
-}
-
-fn refuse_all(checked: &mut Checked, is_faulty: impl Fn(&Operation) -> bool) {
-    while let Some(position) = checked.operations.iter().position(&is_faulty) {
-        checked.refuse(position);
     }
 }
 

@@ -10,6 +10,7 @@
 //! For an agent with the script tool, the same call keeps [routines]: code for the steps that needed no judgement.
 
 mod check;
+mod check_guards;
 mod feedback;
 mod lessons;
 mod pace;
