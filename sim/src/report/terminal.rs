@@ -82,7 +82,7 @@ pub fn summary(study: &StudyResults) -> String {
     text.push_str(&legend(&columns));
     let mut shown = SHOWN.to_vec();
     if !columns::options(results).agents.has_perfect_feedback() {
-        // Repeat failures leave out the problems that nobody has pointed out yet.
+        // A failure counts as a repeat only after its problem has had feedback, so show the rate of all failures too.
         shown.insert(0, "failure_rate");
     }
     shown.retain(|name| columns.iter().any(|it| it.mean(name).is_some()));

@@ -43,7 +43,7 @@ impl Room<'_> {
 
 /// The playbook's lessons at a place after some operations: the existing ones that stay, and the new ones.
 ///
-/// A merge answers only for the lessons that fit its prompt. It cannot add any, and a later call merges the others.
+/// A merge counts only the lessons that fit its prompt. It cannot add a lesson, and a later call merges the others.
 pub(super) fn lessons_at<'a>(
     place: &Place,
     shown: &'a Reflection,
