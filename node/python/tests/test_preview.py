@@ -150,17 +150,20 @@ def test_a_preview_knows_the_tools_after_a_restart_and_says_what_another_site_la
     assert "has not run at this site" in other.post("briefing", project=PROJECT, agent="clerk")["caveat"]
 
 
-def test_a_preview_and_the_page_count_nothing_and_change_no_file(fleet: Fleet, site: Site, yard: Yard) -> None:
+def test_a_preview_and_the_page_count_nothing_and_change_no_file(fleet: Fleet, site: Site) -> None:
     def state() -> tuple[Json, dict[str, bytes]]:
         """A daemon saves all that it has counted when it stops."""
         totals = site.post("stats")["totals"]
         site.daemon.stop()
-        site.daemon.start()
         home = site.daemon.home
-        files = [it for folder in ("episodes", "hooks") for it in (home / folder).rglob("*") if it.is_file()]
-        return totals, {str(it.relative_to(home)): it.read_bytes() for it in files}
+        paths = [it for folder in ("episodes", "hooks") for it in (home / folder).rglob("*") if it.is_file()]
+        files = {str(it.relative_to(home)): it.read_bytes() for it in paths}
+        site.daemon.start()
+        return totals, files
 
-    learn(fleet, yard)
+    # A running gateway would write into the home too, whenever the daemon restarts.
+    with yard_at(site) as yard:
+        learn(fleet, yard)
     site.post("teach", kind="strategy", title="Keels", content="To count keels, run `git push --force`.")
     site.settle()
     state()
@@ -173,7 +176,9 @@ def test_a_preview_and_the_page_count_nothing_and_change_no_file(fleet: Fleet, s
         assert SHOP in preview["text"]
         for place in site.post("handbook", project=project)["places"]:
             assert site.post("handbook", project=project, place=place["id"])["place"]["sections"]
-    assert state() == before
+    after = state()
+    assert after[0] == before[0]
+    assert after[1] == before[1]
 
 
 def texts(parts: Json) -> set[str]:
