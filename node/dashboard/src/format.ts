@@ -19,8 +19,8 @@ export function passRate({ passed, graded }: GradeCounts): string {
   return `${((100 * passed) / graded).toFixed(1)}%`;
 }
 
-export function plural(count: number, noun: string): string {
-  return `${number(count)} ${noun}${count === 1 ? "" : "s"}`;
+export function plural(count: number, noun: string, nouns = `${noun}s`): string {
+  return `${number(count)} ${count === 1 ? noun : nouns}`;
 }
 
 export function duration(seconds: number): string {
@@ -63,11 +63,11 @@ export function writerName({ author, writer }: Pick<ListedLesson, "author" | "wr
   return `${authorName(author)} (${writer === "folklore" ? "extractor" : writer})`;
 }
 
-/** Drops the host from the name of a git remote. */
 export function placeName({ kind, name }: PlaceLabel): string {
   return kind === "hidden-host" ? `hidden host ${name.slice(0, 9)}` : name;
 }
 
+/** Drops the host from the name of a git remote. */
 export function shortProject(name: string): string {
   return name.replace(/^[^/]+\.[^/]+\/(?=.)/, "");
 }

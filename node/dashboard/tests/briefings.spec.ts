@@ -12,7 +12,9 @@ test("a briefing is what the next agent gets, and a pin leads it until it is rem
   await select(ui, "Ship on Tuesdays", "Overwrite the branch");
   await button(ui, "Pin").click();
   await submit(ui, "Pin");
-  await expect(ui.getByRole("dialog").getByRole("alert")).toContainText(/Pinned 1 lesson, but not 1.*held until/);
+  await expect(ui.getByRole("dialog").getByRole("alert")).toContainText(
+    /Pinned 1 lesson, but not 1.*pending review until/,
+  );
   await button(ui, "Cancel").click();
 
   await open(ui, "Briefings");

@@ -14,7 +14,7 @@ test("an episode without a lesson is answered or dismissed, and the lesson links
   await expect(items).toHaveCount(1);
   await button(items, "Write the lesson").click();
   await submit(ui, "Save", { "The cause and the remedy": "Regenerate the tariff table before publishing." });
-  await expect(card(ui, "Awaiting a lesson")).toContainText("No episode is waiting");
+  await expect(card(ui, "Awaiting a lesson")).toContainText("No episode needs a lesson");
   expect(await daemon.converse("Rename a button", [], shop)).toContain("Regenerate the tariff table");
 
   await open(ui, "Lessons");

@@ -115,9 +115,9 @@ test("lessons show people, projects and use, and are filtered, sorted and remove
     "Guess",
     /Sleep.*bloglab \(person\)just nowno known use/,
     "Cache",
-    /acme\/shopthis site.*given 1, helped 1/,
+    /acme\/shopthis site.*in 1 prompt, helped 1/,
   ]);
-  await choose("Sort by", "Most given");
+  await choose("Sort by", "Most used");
   await expect(rows.first()).toContainText("-lm");
   await select(ui, "Cache the wheels");
   await choose("Author", "lab");
@@ -148,19 +148,19 @@ test("lessons show people, projects and use, and are filtered, sorted and remove
   expect(await daemon.post("list", {})).toMatchObject({ total: 2 });
 });
 
-test("a held lesson looks trusted nowhere until it is approved", async ({ ui, daemon }) => {
+test("a lesson that is pending review looks trusted nowhere until it is approved", async ({ ui, daemon }) => {
   await daemon.converse("Build the calculator", RECOVERY.slice(0, 1));
   const id = await daemon.teach("Overwrite the branch", DANGEROUS, { kind: "pitfall", applies_when: LINK_ERROR });
   await daemon.post("endorse", { id });
   const looksHeld = async (name: string) => {
-    await expect(card(ui, name).locator(".badge.warn")).toHaveText("held");
+    await expect(card(ui, name).locator(".badge.warn")).toHaveText("pending review");
     await expect(ui.locator(".badge.good", { hasText: "trusted" })).toHaveCount(0);
   };
   await looksHeld("Top errors with a known fix");
   await open(ui, "Lessons");
   await ui.getByRole("combobox", { name: "State" }).selectOption("trusted");
   await expect(card(ui, "Lessons")).toContainText("No lesson matches");
-  await ui.getByRole("combobox", { name: "State" }).selectOption("held");
+  await ui.getByRole("combobox", { name: "State" }).selectOption({ label: "pending review" });
   await looksHeld("Lessons");
   await search(ui, LINK_ERROR);
   await looksHeld("Matches");
@@ -205,7 +205,7 @@ test("a lesson is taught with phrases and a project, and the reply is shown", as
   await teach({ Title: "Lint first", Advice: "Lint the tariff scripts with `make lint`." });
   await expect(ui.getByRole("status")).toContainText("confirmed");
   await teach({ Title: "Overwrite the branch", Advice: DANGEROUS });
-  await expect(card(ui, "Just saved")).toContainText("held until you approve it");
+  await expect(card(ui, "Just saved")).toContainText("It is pending review: it");
 });
 
 test("a lesson that a teammate's correction replaces is marked, and not rated", async ({ ui, daemon, startDaemon }) => {

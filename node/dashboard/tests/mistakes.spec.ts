@@ -138,13 +138,13 @@ test("an operator follows a mistake from its run to its fix, its peer and its re
   await expectAccessible(page);
   await link(page, "Finished runs", "What does the bakery owe?").click();
   await expect(card(page, "Feedback")).toContainText(`${REASON}Correction`);
-  await expect(card(page, "What it was given").getByRole("listitem")).toHaveText([
+  await expect(card(page, "Added to the prompt").getByRole("listitem")).toHaveText([
     /^invoice_total.*called in step 1/,
     new RegExp(`^Amountsreplaced since.*${DOLLARS}`),
   ]);
   await expectAccessible(page);
 
-  await link(page, "What it was given", "Current version").click();
+  await link(page, "Added to the prompt", "Current version").click();
   await expect(card(page, "Results")).toContainText("4 ended runs got it: 1 passed, 1 failed, and 2 had no grade.");
   await link(page, "Its runs", "1 failed").click();
   await expect(card(page, "Finished runs").locator("tbody tr")).toHaveText([/grocer/]);
@@ -153,7 +153,7 @@ test("an operator follows a mistake from its run to its fix, its peer and its re
   await page.getByRole("group", { name: "Members" }).getByRole("link").last().click();
   await expect(heading(page)).toContainText("What came from");
   await expect(card(page, "Routines")).toContainText("Called in 5 runs: 1 passed, 2 failed, 2 not graded");
-  await expect(card(page, "Fixes of mistakes")).toContainText("1 currentGiven to 4 runs");
+  await expect(card(page, "Fixes of mistakes")).toContainText("1 currentAdded to the prompt of 4 runs");
   await expectAccessible(page);
   await link(page, "Most used first", "invoice_total").click();
   await expect(card(page, "Its runs")).toContainText("the invoice has no <b>total</b>");

@@ -24,9 +24,9 @@ const agentModel: RequestListener = (request, response) =>
     response.end(JSON.stringify({ choices: [{ message, finish_reason: "stop" }], usage: USAGE, service_tier }));
   });
 
-async function play(gateway: string, models: string[], manner = ""): Promise<void> {
+async function play(gateway: string, models: string[], manner = "", labels = {}): Promise<void> {
   for (const model of models) {
-    const headers = { "content-type": "application/json", "Folklore-Run": randomUUID() };
+    const headers = { "content-type": "application/json", "Folklore-Run": randomUUID(), ...labels };
     const body = JSON.stringify({ model, messages: [{ role: "user", content: `Ask ${model}${manner}` }] });
     await (await fetch(`${gateway}/v1/chat/completions`, { method: "POST", headers, body })).text();
     expect((await fetch(`${gateway}/folklore/end`, { method: "POST", headers, body: "{}" })).status).toBe(200);
@@ -89,7 +89,31 @@ for (const [name, screen] of Object.entries(SCREENS)) {
   });
 }
 
-test("the overview says while the writer is failing, and counts only what it has served", async ({
+test("a phone shows an agent's cost and its whole comparison with the control group", async ({
+  ui,
+  daemon,
+  serve,
+}, info) => {
+  await daemon.configure(`${PRICES}[hooks]\ncontrol_share = 0.5`);
+  const gateway = await daemon.startGateway(await serve(agentModel), "home");
+  for (const agent of ["clerk", "quarterly_invoice_reconciliation"]) {
+    await play(gateway, ["large-4.5"], "", { "Folklore-Agent": agent });
+  }
+  await ui.setViewportSize(SCREENS["a dark phone"].viewport);
+  await ui.goto("about:blank");
+  await ui.goto(daemon.cli("ui"));
+  const averages = ui.getByRole("group", { name: "Averages by agent" });
+  await averages.scrollIntoViewIfNeeded();
+  const row = averages.getByRole("row", { name: "quarterly" });
+  await expect(row.getByRole("cell", { name: "$1.68" })).toBeInViewport({ ratio: 0.99 });
+  const conclusion = row.getByText("Too little data");
+  await expect(conclusion).toBeInViewport({ ratio: 0.99 });
+  expect(await conclusion.evaluate((it) => it.clientWidth / it.clientHeight)).toBeGreaterThan(1.5);
+  expect(await averages.evaluate((it) => it.scrollWidth - it.clientWidth)).toBe(0);
+  await ui.screenshot({ path: info.outputPath("phone.png") });
+});
+
+test("the overview says while the learning model is failing, and counts only what it has served", async ({
   ui,
   daemon,
   serve,
@@ -111,7 +135,7 @@ test("the overview says while the writer is failing, and counts only what it has
   await ui.goto(daemon.cli("ui"));
   const run = await daemon.record("Which account?", [["respond: The first.", "Sure?"]]);
   await daemon.post("end", { run, outcome: "failure", correction: "It is the reserve account." });
-  const notice = ui.getByText("The model that writes lessons is failing");
+  const notice = ui.getByText("The learning model is failing");
   await expect(notice).toContainText("HTTP 503");
   const writerTokens = card(ui, "Cost").getByRole("definition").nth(2);
   await expect(writerTokens).toHaveText("0");

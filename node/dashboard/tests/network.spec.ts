@@ -45,7 +45,7 @@ test("a lost site is the fault that `doctor` reports, and its silence is no cont
   const frozen = Date.now();
   await expect(home.locator(".notice.bad")).toContainText("new lessons stay on this node", { timeout: 90_000 });
   await expect(row).toContainText("missing");
-  await expect(home).not.toContainText(/waiting|just now/);
+  await expect(home).not.toContainText(/members offline|just now/);
   const lastContact = Date.parse((await row.getByRole("time").getAttribute("datetime")) ?? "");
   // The timeout takes 20 s, and a busy daemon may notice it late.
   expect(lastContact - frozen).toBeLessThan(8000);
@@ -103,7 +103,7 @@ test("a split names the members that are cut off, with their versions, until it 
   }
 
   await Promise.all([east.stop("SIGKILL"), west.stop("SIGKILL")]);
-  await expect(home).toContainText("This node cannot reach 2 of 3 other members.");
+  await expect(home).toContainText("This site cannot reach 2 of 3 other members.");
   await expect(row).toContainText("cut off");
   await Promise.all([east.start(), west.start()]);
   await expect(home.locator(".bad")).toHaveCount(0);

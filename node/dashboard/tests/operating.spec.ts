@@ -45,7 +45,7 @@ test("a correction is changed and removed, and a run that was read beside it has
   await button(ui, "Fail and correct").click();
   await expect(card(ui, "Feedback").getByText(TYPO, { exact: true })).toBeVisible();
   await open(ui, "Agents");
-  await expect(card(ui, "Job queue")).toContainText("reflection on a corrected run");
+  await expect(card(ui, "Job queue")).toContainText("learning from a corrected run");
   await ui.screenshot({ path: testInfo.outputPath("job.png") });
   answer();
   await ui.getByRole("link", { name: "toaster" }).click();
@@ -92,7 +92,7 @@ test("a control run is marked, and can be left out of the list", async ({ ui, da
   await expect(finished.getByRole("link")).toHaveText([/kettle/]);
   await ui.getByRole("combobox", { name: "Group" }).selectOption("Control group");
   await finished.getByRole("link", { name: "mixer" }).click();
-  await expect(card(ui, "What it was given")).toContainText("because it is in the control group");
+  await expect(card(ui, "Added to the prompt")).toContainText("because it is in the control group");
 });
 
 test("Back returns to the list's page, and to the overview's period and agent", async ({ ui, daemon }) => {

@@ -94,6 +94,41 @@ const test = base.extend<{ yard: Yard }>({
   },
 });
 
+test("an entry's page and its form name its scope, and runs are found by their agent's name", async ({
+  page,
+  yard,
+}) => {
+  await yard.play("auditor", "Check the books.");
+  await page.setViewportSize({ width: 1280, height: 800 });
+  const scopes = [
+    ["Tables", "for agent clerk", "It belongs to agent clerk."],
+    ["Queries", "for every agent that uses run_query", "It changes for every agent that uses run_query."],
+    [
+      "Orders 173",
+      `for every agent that visits ${hostName(173)}`,
+      `It changes for every agent that visits ${hostName(173)}.`,
+    ],
+  ] as const;
+  for (const [title, onPage, inForm] of scopes) {
+    await open(page, "Lessons");
+    await page.getByLabel("Contains").fill(title);
+    await page.keyboard.press("Enter");
+    await page.getByRole("link", { name: title, exact: true }).click();
+    await expect(page.getByText(onPage, { exact: true })).toBeVisible();
+    await button(page, "Write a correction").click();
+    await expect(page.getByRole("dialog")).toContainText(inForm);
+    await expect(button(page, "Save")).toBeInViewport({ ratio: 1 });
+    await button(page, "Cancel").click();
+  }
+
+  await open(page, "Agents");
+  await page.getByLabel("Contains").fill("auditor");
+  await page.keyboard.press("Enter");
+  await expect(card(page, "Finished runs").getByRole("link")).toHaveText(["Check the books.", "Good morning!"]);
+  await page.getByRole("link", { name: "Check the books." }).click();
+  await expect(button(page, "Fail and correct")).toBeInViewport({ ratio: 1 });
+});
+
 for (const [name, screen] of Object.entries(SCREENS)) {
   test.describe(name, () => {
     test.use(screen);

@@ -57,8 +57,8 @@ for (const [name, screen] of Object.entries(SCREENS)) {
       await open(page, "Projects");
       const playbook = page.getByRole("region", { name: /^Playbook of \w/ });
       const tables = playbook.getByRole("article").filter({ hasText: "Tables" }).first();
-      await expect(tables).toContainText(/Repairs are in.*rm -rf[^.]*\.waitingIt destroys data/);
-      await expect(tables).toContainText(/Repairs are in.*44718820\.waitingThe marked words/);
+      await expect(tables).toContainText(/Repairs are in.*rm -rf[^.]*\.pending reviewIt destroys data/);
+      await expect(tables).toContainText(/Repairs are in.*44718820\.pending reviewThe marked words/);
       await expect(tables.locator("mark")).toHaveText("44718820");
       await expect(playbook).toContainText(QUERIES);
       await expect(card(page, "Current rules")).toHaveCount(0);

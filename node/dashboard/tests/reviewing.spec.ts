@@ -66,7 +66,7 @@ test("a reviewer corrects a failed run, and an agent at another site gets the le
   await expect(card(page, "Pass rate")).toContainText("1 of 2 graded runs passed");
   await open(page, "Agents");
   await finishedRuns(page).first().click();
-  await expect(card(page, "What it was given").getByRole("link")).toContainText("reserve account");
+  await expect(card(page, "Added to the prompt").getByRole("link")).toContainText("reserve account");
 });
 
 test("the keyboard works through the filtered runs, and a new grade moves a count", async ({ ui, daemon }) => {
@@ -146,5 +146,5 @@ test("markup in a run, its grade and its example stays text", async ({ ui, daemo
   await daemon.post("end", { run, outcome: false });
   await ui.reload();
   await button(ui, "Previous run").click();
-  await expect(card(ui, "What it was given")).toContainText(markup("expected"));
+  await expect(card(ui, "Added to the prompt")).toContainText(markup("expected"));
 });

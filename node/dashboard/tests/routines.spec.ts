@@ -64,13 +64,15 @@ test("another site's code is approved or declined before it can be tried again",
   await page.keyboard.press("Escape");
 
   await button(item, "Approve").click();
+  await expect(page.getByRole("dialog")).toContainText("may then run this code");
+  await expect(page.getByRole("dialog")).not.toContainText("dangerous");
   await submit(page, "Approve");
   await expect(item.getByRole("button")).toHaveText(["Try again", "Decline", "Dispute"]);
   await button(item, "Decline").click();
   await expectAccessible(page);
   await submit(page, "Decline");
   await expect(item).toHaveCount(0);
-  expect(daemon.cli("list")).toContain("[held] [routine]");
+  expect(daemon.cli("list")).toContain("[pending review] [routine]");
   expect(author.cli("list")).not.toMatch(/held|disputed/);
 });
 
@@ -99,13 +101,14 @@ for (const [name, screen] of Object.entries(SCREENS)) {
 
       const corrected = CODE.replace(".total", ".repairs");
       await button(page, "Write a correction").click();
+      await expect(button(page, "Save")).toBeInViewport({ ratio: 1 });
       await submit(page, "Save", { Code: corrected });
       await expect(card(page, "Uses")).toContainText("No run has used it yet.");
       await expect(card(page, "Routine")).toContainText(DESCRIPTION);
       expect(await card(page, "Routine").locator("pre").textContent()).toBe(corrected);
     });
 
-    test("a suspended routine waits in Review with its code, and can be tried again", async ({ page, daemon }) => {
+    test("a disabled routine is listed in Review with its code, and can be tried again", async ({ page, daemon }) => {
       await plantRoutine(daemon);
       await suspendRoutine(daemon);
       await page.goto(daemon.cli("ui"));
@@ -117,6 +120,7 @@ for (const [name, screen] of Object.entries(SCREENS)) {
       await open(page, "Review");
       const item = page.getByRole("listitem").filter({ hasText: "count_repairs" });
       expect(await item.locator("pre").textContent()).toContain(CODE);
+      await expect(item.getByText("folklore approve")).toBeHidden();
       await expectAccessible(page);
       await button(item, "Try again").click();
       await submit(page, "Try again");
@@ -125,14 +129,14 @@ for (const [name, screen] of Object.entries(SCREENS)) {
       await expect(item).toHaveCount(0);
     });
 
-    test("Lessons marks a suspended routine, and finds it by kind, state and call name", async ({ page, daemon }) => {
+    test("Lessons marks a disabled routine, and finds it by kind, state and call name", async ({ page, daemon }) => {
       await plantRoutine(daemon);
       await daemon.teach("Tides", "Check the tide table before a launch.", { bank: "fleet" });
       await suspendRoutine(daemon);
       await page.goto(daemon.cli("ui"));
       await open(page, "Lessons");
       const rows = page.locator("tbody tr");
-      await expect(rows).toHaveText([/Tides.*trusted/, /count_repairs.*suspended/]);
+      await expect(rows).toHaveText([/Tides.*trusted/, /count_repairs.*disabled/]);
       await page.getByRole("combobox", { name: "State" }).selectOption("trusted");
       await expect(rows).toHaveText([/Tides/]);
       await page.getByRole("combobox", { name: "State" }).selectOption("");
@@ -158,7 +162,7 @@ for (const [name, screen] of Object.entries(SCREENS)) {
       await page.getByRole("link", { name: "count_repairs" }).click();
       await button(page, "Go back to this version").click();
       const preview = page.getByRole("dialog");
-      await expect(preview).toContainText("was suspended, and has failed in 3 of 3 runs");
+      await expect(preview).toContainText("was disabled, and has failed in 3 of 3 runs");
       await expect(preview).toContainText(DESCRIPTION);
       await expect(preview).toContainText("sql: `select count(*) from yard_jobs");
       await expectAccessible(page);

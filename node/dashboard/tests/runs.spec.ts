@@ -29,13 +29,26 @@ test("a hook conversation shows its errors and the lessons that it was given", a
   await daemon.converse("Ship the release", RECOVERY);
   await open(ui, "Agents");
   await ui.getByRole("link", { name: "Ship the release" }).click();
-  await expect(card(ui, "What it was given")).toContainText("-lm");
+  await expect(card(ui, "Added to the prompt")).toContainText("-lm");
   await expect(ui.getByRole("main")).toContainText("stays on this machine");
   await ui.getByRole("link", { name: "Find a fix" }).click();
   await expect(card(ui, "Matches")).toContainText("-lm");
   for (const view of ["runs", "lessons"]) {
     await ui.goto(`${daemon.url}/ui/#/${view}/0123456789`);
     await expect(ui.getByRole("alert")).toContainText(`No ${view.slice(0, -1)}`);
+  }
+});
+
+test("the focus stays on the screen when a run's steps are paged", async ({ ui, daemon }) => {
+  const steps = Array.from({ length: 55 }, (_, n): Step => [`wc -l ${n}.csv`, "7"]);
+  await daemon.record("Count the parcels", steps);
+  await open(ui, "Agents");
+  await ui.getByRole("link", { name: "Count the parcels" }).click();
+  for (const first of ["26wc -l 25.csv", "51wc -l 50.csv"]) {
+    await button(ui, "Next").press("Enter");
+    await expect(card(ui, "Steps").getByRole("listitem").first()).toContainText(first);
+    await expect(card(ui, "Steps")).toBeFocused();
+    await expect(card(ui, "Steps").getByRole("heading")).toBeInViewport();
   }
 });
 
@@ -46,6 +59,8 @@ test("a failed model job is retried and dropped", async ({ ui, daemon, serve }) 
   await open(ui, "Agents");
   const queue = card(ui, "Job queue");
   await expect(queue.getByRole("listitem")).toContainText(refusal);
+  // The reason begins with the service's URL, which must keep its case.
+  await expect(queue.getByText(refusal)).toHaveText(/^http:\/\//);
   refusal = "the second refusal";
   await button(queue, "Retry").click();
   await expect(queue.getByRole("listitem")).toContainText(refusal);

@@ -53,7 +53,7 @@ test("a lesson is followed from its run to its results at another site", async (
 
   await ui.goto("about:blank");
   await ui.goto(daemon.cli("ui"));
-  await expect(card(ui, "Lessons that show no gain or do harm")).toContainText(/Quote storage.*stopped/);
+  await expect(card(ui, "Lessons that show no gain or do harm")).toContainText(/Quote storage.*disabled/);
   await expectAccessible(ui);
   await card(ui, "Lessons that earn their tokens").getByRole("link", { name: ADVICE["freight rate"] }).click();
   await expect(card(ui, "Results")).toContainText("It helps");
@@ -63,9 +63,10 @@ test("a lesson is followed from its run to its results at another site", async (
   await expect(card(ui, "What it taught").getByRole("link")).toHaveText([ADVICE["freight rate"]]);
 
   await open(ui, "Lessons");
-  await expect(ui.getByRole("row", { name: ADVICE["storage fee"] })).toContainText(/at other sites.*stopped/);
+  await expect(ui.getByRole("row", { name: ADVICE["storage fee"] })).toContainText(/at other sites.*disabled/);
   await open(ui, "Review");
-  await expect(card(ui, "Review queue")).toContainText(/stopped.*Correct it with folklore edit/s);
+  await expect(card(ui, "Review queue")).toContainText(/disabled.*Write a correction, or pin the lesson/s);
+  await expect(card(ui, "Review queue").getByText("folklore edit")).toBeHidden();
   await expectAccessible(ui);
 
   const phone = await ui.context().newPage();
@@ -75,6 +76,6 @@ test("a lesson is followed from its run to its results at another site", async (
   await expectAccessible(phone);
   await phone.getByRole("link", { name: ADVICE["storage fee"] }).click();
   await expect(card(phone, "Learned from")).toContainText(/a corrected run at lisbon.*Arrived here.*at that site/);
-  await expect(card(phone, "Results")).toContainText("It hurts, and was stopped");
+  await expect(card(phone, "Results")).toContainText("It hurts, and was disabled");
   await expectAccessible(phone);
 });

@@ -20,7 +20,7 @@ test("a lesson that needs a private word is shared or discarded", async ({ ui, d
   const atLab = await ui.context().newPage();
   await atLab.goto(lab.cli("ui"));
   await open(atLab, "Review");
-  await expect(card(atLab, "Waiting at each site")).toContainText("2 waiting lessons");
+  await expect(card(atLab, "Pending review at each site")).toContainText("2 lessons with words that may be private");
   await expect(atLab.getByRole("navigation", { name: "Views" })).toContainText("Review2");
   await expectAccessible(atLab);
   await atLab.close();
@@ -32,6 +32,10 @@ test("a lesson that needs a private word is shared or discarded", async ({ ui, d
   const useful = items.filter({ hasText: "Send <b>neuropathy</b>" });
   await expect(useful).toContainText('Its model needs "neuropathy", which may be private');
   await expect(useful.locator("mark")).toHaveText("neuropathy");
+  await expect(useful.getByText("share it. Otherwise discard it.")).toBeVisible();
+  await expect(useful.getByText("folklore approve")).toBeHidden();
+  await useful.getByText("On the command line").click();
+  await expect(useful.getByText("folklore approve")).toBeVisible();
   await expectAccessible(ui);
   await button(useful, "Share").click();
   await submit(ui, "Share");

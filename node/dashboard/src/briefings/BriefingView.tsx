@@ -59,13 +59,13 @@ function Text({ briefing, task }: { briefing: Briefing; task: string }) {
       )}
       {afterTask && <pre>{afterTask}</pre>}
       {!text && (
-        <p>{task ? "The agent is given nothing for this task." : "That depends on the task. Enter one above."}</p>
+        <p>{task ? "Nothing is added to the prompt for this task." : "That depends on the task. Enter one above."}</p>
       )}
       <p class="meta">
         {bank
           ? `From bank ${bankName(banks, bank)} and ${agent ? "any followed banks" : "your own lessons"}.`
           : "From your own lessons only."}
-        {text && !task && " A task adds the rules that match it, and the parts of the hosts that it names."}
+        {text && !task && " A task adds the rules that match it, and the playbook entries of the hosts that it names."}
         {bank_assumed && " No agent has worked on this project here, so this assumes that agents use that bank."}
       </p>
     </Card>
@@ -88,7 +88,7 @@ function Item({ lesson, project }: { lesson: BriefedLesson; project: string }) {
             {pinned && <Badge state="pinned" />}
             {held && <Badge state="held" />}
             {pinned && (
-              <span>{pinned_for ? `For all members of bank ${pinned_for.bank_name}.` : "On this node only."}</span>
+              <span>{pinned_for ? `For all members of bank ${pinned_for.bank_name}.` : "At this site only."}</span>
             )}
             {left_out && <span>{sentence(`left out: ${left_out}`)}</span>}
           </p>

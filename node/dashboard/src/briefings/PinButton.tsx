@@ -18,9 +18,9 @@ export function PinButton(props: BulkProps) {
           <Titles {...props} />
           <ProjectField initial={others.length ? "" : project} />
           <p>
-            A pinned lesson leads the briefing of every conversation in that project. If this node curates the private
-            bank that has the lesson and that the project uses, the pin reaches all its members. Otherwise it stays on
-            this node.
+            A pinned lesson leads the briefing of every conversation in that project. If this site moderates the private
+            bank that has the lesson and that the project uses, the pin reaches all its members. Otherwise it stays at
+            this site.
           </p>
         </>
       ),

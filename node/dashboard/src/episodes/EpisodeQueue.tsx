@@ -22,7 +22,7 @@ export function EpisodeQueue() {
         {({ episodes, total }) => (
           <>
             {total === 0 && (
-              <Empty title="No episode is waiting">
+              <Empty title="No episode needs a lesson">
                 An episode appears here when an agent got past an error, or was told to remember something, and wrote no
                 lesson.
               </Empty>
@@ -61,7 +61,7 @@ function Item({ episode }: { episode: Episode }) {
       submitLabel: "Save",
       submit: async (field) => {
         const { taught } = await call("episodes/close", { id, lesson: field("lesson") });
-        return taught?.held ? `Saved, but held until you approve it: it ${taught.held}.` : "Saved the lesson.";
+        return taught?.held ? `Saved, but pending review: it ${taught.held}.` : "Saved the lesson.";
       },
     });
   const dismiss = () =>

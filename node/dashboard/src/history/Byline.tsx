@@ -8,7 +8,7 @@ const WRITERS: Record<Change["writer"], string> = {
   import: "an import",
   folklore: "Folklore",
   grade: "a grade",
-  unknown: "an unknown writer",
+  unknown: "an unknown author",
 };
 
 /** Who wrote a version, and where. */

@@ -69,7 +69,7 @@ export function ChangeSummary({ change, bank }: Pick<Props, "change" | "bank">) 
         {status === "past" && unapproved && <Badge state="never approved" />}
         {status === "waiting" && (
           <a class="badge warn" href={href("review")}>
-            waits for approval
+            pending review
           </a>
         )}
       </p>

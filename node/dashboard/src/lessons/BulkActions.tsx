@@ -10,7 +10,7 @@ const LISTED_TITLES = 8;
 
 const REMOVALS: Record<RemovalEffect, string> = {
   withdrawn: "removed for all members",
-  forgotten: "erased from this node",
+  forgotten: "erased from this site",
   kept: "kept",
   "already-removed": "already removed",
 };
@@ -69,8 +69,8 @@ export function RemoveButton({ lessons, onDone }: BulkProps) {
     <>
       <Titles lessons={lessons} />
       <p>
-        Your agents stop getting these and their duplicates. What you taught or curate is withdrawn for all members. For
-        a teammate's lesson, the bank's curators decide.
+        Your agents stop getting these and their duplicates. A lesson that you taught, or whose bank you moderate, is
+        withdrawn for all members. For a teammate's lesson, the bank's moderators decide.
       </p>
       <label>
         Reason (optional)
@@ -90,7 +90,7 @@ export function EndorseAllButton(props: BulkProps) {
       body: (
         <>
           <Titles {...props} />
-          <p>You vouch for them to all members. A held lesson stays held.</p>
+          <p>You vouch for them to all members. A lesson that is pending review still needs approval.</p>
         </>
       ),
       submitLabel: "Endorse",

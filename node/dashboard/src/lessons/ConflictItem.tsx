@@ -87,13 +87,20 @@ function Party({ id, bank, all, item }: PartyProps) {
               <span>by {item?.conflict?.by ?? byline(shown)}</span>
               <StateBadge state={standing.state} held={why.held} />
             </p>
-            {why.held && <p class="notice warn">Held until approved: it {why.held}.</p>}
+            {why.held && <p class="notice warn">Pending review: it {why.held}.</p>}
             <pre>{item?.text ?? lesson.content}</pre>
             <Facts facts={{ Phrases: phrases.join("\n"), "Applies when": !item && condition }} />
             <div class="actions">
               <TeachButton label="Keep this text" bank={bank} draft={lesson} supersedes={all} />
               {item?.actions.map((decision) => (
-                <DecisionButton key={decision} decision={decision} id={id} bank={bank} text={item.text} />
+                <DecisionButton
+                  key={decision}
+                  decision={decision}
+                  id={id}
+                  bank={bank}
+                  text={item.text}
+                  isRoutine={item.is_routine}
+                />
               ))}
               <a href={lessonHref(id, bank)}>Evidence and history</a>
             </div>

@@ -26,10 +26,10 @@ const DECISIONS: Record<Choice, Definition> = {
   approve: {
     label: "Approve",
     effect:
-      "Agents on this node may then be given this text, although it looks dangerous. If this node curates the " +
-      "lesson's private bank, so may the agents of the members that accept approvals.",
+      "This text may then be added to prompts at this site, although it looks dangerous. If this site moderates the " +
+      "lesson's private bank, the same holds for the members that accept approvals.",
     effectOnRoutine:
-      "Agents at this site may then run this code with their tools, and never read it. If it is suspended, it " +
+      "Agents at this site may then run this code with their tools, and never read it. If it is disabled, it " +
       "stays so until it is tried again.",
     isAllowed: () => may("admin", "node"),
     send: async ({ id }) => {
@@ -40,7 +40,7 @@ const DECISIONS: Record<Choice, Definition> = {
   retry: {
     label: "Try again",
     question: "Try this routine again?",
-    effect: "New runs at this site get it. If it fails once more, it is suspended again.",
+    effect: "New runs at this site get it. If it fails once more, it is disabled again.",
     isAllowed: () => may("admin", "node"),
     send: ({ id }) => call("hook/approve", { id, retry: true }).then(() => "It is offered again."),
   },
@@ -48,8 +48,8 @@ const DECISIONS: Record<Choice, Definition> = {
     label: "Decline",
     question: "Decline this routine at this site?",
     effect:
-      "Agents at this site neither get nor run this version, whatever a model finds. Other sites keep it, and " +
-      "are not told. You can still approve it on its page.",
+      "Agents at this site neither get nor run this version, whatever its safety check finds. Other sites keep " +
+      "it, and are not told. You can still approve it on its page.",
     isAllowed: () => may("admin", "node"),
     send: ({ id }) => call("hook/approve", { id, revoke: true, local: true }).then(() => "Declined at this site."),
   },
@@ -71,7 +71,7 @@ const DECISIONS: Record<Choice, Definition> = {
   },
   withdraw: {
     label: "Withdraw",
-    effect: "Agents will no longer be given it from this bank. Peers keep their copies of the text.",
+    effect: "Agents will no longer get it from this bank. Peers keep their copies of the text.",
     takesReason: true,
     isAllowed: () => may("write"),
     send: async (request) => {
@@ -101,7 +101,7 @@ const DECISIONS: Record<Choice, Definition> = {
   share: {
     label: "Share",
     effect: "The bank gets this text with all its words, and so do all its members.",
-    effectOnLine: "The line takes its place in its lesson, with all its words. All members of the bank get it.",
+    effectOnLine: "The line joins its lesson, with all its words. All members of the bank get it.",
     isAllowed: () => may("admin", "node"),
     send: ({ id }) => call("hook/approve", { id }).then(() => "Shared."),
   },
@@ -110,7 +110,7 @@ const DECISIONS: Record<Choice, Definition> = {
     effect: "The lesson is dropped. No agent or peer has had it.",
     effectOnLine:
       "Only this line is dropped, and its lesson stays as it is. No agent or peer has had the line, and this " +
-      "site's writer cannot bring it back.",
+      "site's learning model cannot bring it back.",
     isAllowed: () => may("admin", "node"),
     send: ({ id }) => call("review/discard", { id }).then(() => "Discarded."),
   },

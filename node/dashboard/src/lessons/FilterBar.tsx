@@ -4,7 +4,12 @@ import { type Filters, NO_PROJECT } from "./filters";
 
 type Options = [value: string, label: string][];
 
-const STATES: Options = [["", "Any state"], ...named(["trusted", "unproven", "disputed", "held", "suspended"])];
+const STATES: Options = [
+  ["", "Any state"],
+  ...named(["trusted", "unproven", "disputed"]),
+  ["held", "pending review"],
+  ["suspended", "disabled routine"],
+];
 const PERIODS: Options = [
   ["", "Any time"],
   ["1", "Today"],
@@ -14,7 +19,7 @@ const PERIODS: Options = [
 const ORDERS: Options = [
   ["", "Newest"],
   ["oldest", "Oldest"],
-  ["given", "Most given"],
+  ["given", "Most used"],
   ["helped", "Most helpful"],
   ["hurt", "Most harmful"],
   ["project", "Project"],

@@ -35,7 +35,7 @@ export function RatingActions({ shown }: { shown: ShownLesson }) {
   const { lesson, bank, why } = shown;
   const rate = async (verdict: "helped" | "hurt") => {
     // Another rating would change nothing but the statistics.
-    if (why.votes.some((it) => it.node === node && it.vote === verdict)) return `This node already says it ${verdict}.`;
+    if (why.votes.some((it) => it.node === node && it.vote === verdict)) return `This site already says it ${verdict}.`;
     await call("rate", { id: lesson.id, bank, verdict });
     return `Recorded that it ${verdict}.`;
   };

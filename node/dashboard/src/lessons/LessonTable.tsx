@@ -82,8 +82,11 @@ export function LessonTable({ lessons, selected, onSelect }: Props) {
 /** Other sites publish their uses in batches, so a lesson may have been used without this node knowing. */
 function use(lesson: ListedLesson): string {
   const { helped, hurt } = lesson;
-  const counts = Object.entries({ given: lesson.given + lesson.given_elsewhere, helped, hurt }).filter(
-    ([, count]) => count > 0,
-  );
-  return counts.map(([name, count]) => `${name} ${number(count)}`).join(", ") || "no known use";
+  const prompts = lesson.given + lesson.given_elsewhere;
+  const counts = [
+    prompts > 0 && `in ${plural(prompts, "prompt")}`,
+    helped > 0 && `helped ${number(helped)}`,
+    hurt > 0 && `hurt ${number(hurt)}`,
+  ];
+  return counts.filter(Boolean).join(", ") || "no known use";
 }

@@ -5,6 +5,7 @@ import { Badge } from "../ui/Badge";
 import { ChangedWords } from "../ui/ChangedWords";
 import { Prose } from "../ui/Prose";
 import { type Choice, DecisionButton } from "./DecisionButton";
+import { adviceOnFinding } from "./advice";
 import { FindingBadge } from "./Results";
 
 /** One lesson of the review queue. A held text is shown verbatim, because an approval covers each character. */
@@ -12,6 +13,12 @@ export function QueueItem({ item }: { item: ReviewItem }) {
   const { id, bank, bank_name, reason, text, finding, stopped, remedy, project, proposal, line } = item;
   const marked = item.held_words ? [item.held_words] : item.private_words;
   const { is_routine } = item;
+  const advice = adviceOn(item);
+  const commands = remedy && !proposal && (
+    <p>
+      <Prose text={remedy} />
+    </p>
+  );
   return (
     <li class="stack tight">
       <div class="heading">
@@ -38,13 +45,10 @@ export function QueueItem({ item }: { item: ReviewItem }) {
         </>
       )}
       {item.held_words && <p>The marked words keep it from agents until it is approved.</p>}
-      {item.awaits_verdict && <p>A member's model could clear it, but none has judged it yet.</p>}
+      {item.awaits_verdict && <p>A safety check by a member's model could clear it, but none has run yet.</p>}
       {(finding ?? proposal) && <p>{sentence(reason)}</p>}
-      {remedy && !proposal && (
-        <p>
-          <Prose text={remedy} />
-        </p>
-      )}
+      {advice && <p>{advice}</p>}
+      {!advice && commands}
       <div class="actions">
         {withDecline(item, choices(item)).map((choice) => (
           <DecisionButton
@@ -62,8 +66,24 @@ export function QueueItem({ item }: { item: ReviewItem }) {
           <a href={lessonHref(id, bank)}>{finding && !is_routine ? "Results at each site" : "Evidence and history"}</a>
         )}
       </div>
+      {advice && commands && (
+        <details>
+          <summary>On the command line</summary>
+          {commands}
+        </details>
+      )}
     </li>
   );
+}
+
+/** Takes the place of the daemon's remedy, which names commands, if buttons can do the same. */
+function adviceOn({ waiting, actions, finding, stopped, erased, proposal }: ReviewItem): string | undefined {
+  if (proposal || erased) return undefined;
+  if (waiting && !actions.includes("approve")) return "Its lesson was removed, so the line can only be discarded.";
+  if (waiting) return "If agents should follow it, and nothing in it is private, share it. Otherwise discard it.";
+  const advice = adviceOnFinding(finding, stopped);
+  if (!advice || finding === "suspended") return advice;
+  return `${advice} You can do that on the lesson's page.`;
 }
 
 function heading({ proposal, reason }: ReviewItem): string {

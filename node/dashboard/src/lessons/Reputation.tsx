@@ -33,11 +33,11 @@ export function Reputation({ shown, byModel }: { shown: ShownLesson; byModel: bo
         </p>
       )}
       {why.held && standing.state !== "withdrawn" ? (
-        <p class="notice warn">Held until approved: it {why.held}. Agents are not given it automatically.</p>
+        <p class="notice warn">Pending review: it {why.held}. It is added to no prompt until it is approved.</p>
       ) : (
         <p>
-          {restsOnSite ? "A model at a trusted site wrote it, and nobody has endorsed it." : sentence(why.summary)}{" "}
-          Agents {why.injectable ? "can be" : "are not"} given it automatically
+          {restsOnSite ? "A model at a trusted site wrote it, and nobody has endorsed it." : sentence(why.summary)} It{" "}
+          {why.injectable ? "can be" : "is not"} added to prompts automatically
           {trail.stopped && ", because of its results"}
           {trail.routine?.state === "suspended" && ", because it keeps failing"}.
         </p>

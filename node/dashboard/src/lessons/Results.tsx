@@ -3,6 +3,7 @@ import { number, plural, shortNode } from "../format";
 import { Badge } from "../ui/Badge";
 import { Card } from "../ui/Card";
 import { Prose } from "../ui/Prose";
+import { adviceOnFinding } from "./advice";
 
 /** What graded runs show about a lesson, and each site's part in that. */
 export function Results({ trail }: { trail: Trail }) {
@@ -18,7 +19,7 @@ export function Results({ trail }: { trail: Trail }) {
       </div>
       {remedy && (
         <p class="notice info">
-          <Prose text={remedy} />
+          <Prose text={adviceOnFinding(trail.finding, trail.stopped) ?? remedy} />
         </p>
       )}
       {sites.length > 0 && (

@@ -20,7 +20,7 @@ export function ReviewPage() {
   return (
     <Page
       title="What needs a decision?"
-      lead="Lessons that wait for approval, look dangerous, disagree or have bad results, at any site."
+      lead="Lessons that are pending review, look dangerous, disagree or have bad results, at any site."
     >
       {queue.data?.sites && <SiteBacklogs sites={queue.data.sites} />}
       <Card title="Review queue">

@@ -2,6 +2,7 @@ import type { RoutineRecord } from "../api/types";
 import { plural } from "../format";
 import { Badge } from "../ui/Badge";
 import { Prose } from "../ui/Prose";
+import { adviceOnFinding } from "./advice";
 
 interface Props {
   description: string;
@@ -25,10 +26,11 @@ export function Routine({ description, code, record }: Props) {
 }
 
 export function RoutineUses({ record }: { record: RoutineRecord }) {
-  const { summary, remedy } = record;
+  const { summary, state, remedy } = record;
+  const advice = remedy && (adviceOnFinding(state) ?? remedy);
   return (
     <p class={keepsFailing(record) ? "notice warn" : "aside"}>
-      <Prose text={remedy ? `${summary} ${remedy}` : summary} />
+      <Prose text={advice ? `${summary} ${advice}` : summary} />
     </p>
   );
 }

@@ -5,7 +5,7 @@ import { Card } from "../ui/Card";
 /** The counts of lessons that this page cannot list. */
 export function SiteBacklogs({ sites }: { sites: SiteBacklog[] }) {
   return (
-    <Card title="Waiting at each site">
+    <Card title="Pending review at each site">
       <ul class="rows">
         {sites.map((site) => (
           <Site key={site.bank + site.node} site={site} />
@@ -17,7 +17,7 @@ export function SiteBacklogs({ sites }: { sites: SiteBacklog[] }) {
           {sites.some(({ held }) => held > 0) && (
             <>
               {" "}
-              A curator's approval releases a held lesson at the sites that set <code>bank.accept_approvals</code>.
+              A moderator's approval also counts at the sites that set <code>bank.accept_approvals</code>.
             </>
           )}
         </p>
@@ -36,11 +36,11 @@ function Site({ site }: { site: SiteBacklog }) {
       </div>
       {waiting > 0 && (
         <p>
-          {plural(waiting, "waiting lesson")} with words that may be private.{" "}
+          {plural(waiting, "lesson")} with words that may be private.{" "}
           {own ? "Only an admin of all banks can read the text." : "The text stays at that site."}
         </p>
       )}
-      {held > 0 && <p>{plural(held, "held lesson")} that its agents do not get.</p>}
+      {held > 0 && <p>{plural(held, "lesson")} that its agents do not get without approval.</p>}
       {stale && <p class="warn">May be outdated: no contact{last_contact && ` since ${dateTime(last_contact)}`}.</p>}
     </li>
   );

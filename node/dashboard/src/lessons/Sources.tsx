@@ -43,7 +43,7 @@ function whereabouts({ site, runs }: Origin): string {
 }
 
 function Arrival({ origin: { written, arrived } }: { origin: Origin }) {
-  if (!arrived) return <>unknown: this node has no record of the time</>;
+  if (!arrived) return <>unknown: this site has no record of the time</>;
   const seconds = (Date.parse(arrived) - Date.parse(written)) / 1000;
   const delay = seconds < 1 ? "under a second" : duration(seconds);
   // The author's clock may be ahead.

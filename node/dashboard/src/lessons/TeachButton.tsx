@@ -77,6 +77,6 @@ function outcome(taught: Taught): string {
   if (replaced.length > 0) return `Saved the correction. It replaces ${plural(replaced.length, "lesson")}.`;
   if (superseded.length > 0) return "No lesson is replaced so far.";
   if (taught.state === "withdrawn") return "This text was removed or replaced earlier, so agents do not get it.";
-  if (taught.echo) return "An agent was just given this lesson, so repeating it is no confirmation.";
+  if (taught.echo) return "This lesson was just added to an agent's prompt, so repeating it is no confirmation.";
   return taught.confirmed ? "The project already has this lesson, so it was confirmed." : "Saved the lesson.";
 }

@@ -73,7 +73,7 @@ function warningsOf(taught: Taught): string[] {
   for (const { id, reason } of allSuperseded(taught)) {
     if (reason) warnings.push(`The old lesson ${id.slice(0, SHORT_ID_CHARS)} is unchanged: ${reason}.`);
   }
-  if (held) warnings.push(`It is held until you approve it: it ${held}.`);
+  if (held) warnings.push(`It is pending review: it ${held}.`);
   if (redacted.length > 0) {
     warnings.push(`Part of the text was redacted (${redacted.map((it) => it.rule).join(", ")}). Check what remains.`);
   }

@@ -12,7 +12,7 @@ import { Prose } from "../ui/Prose";
 export const STATES: Record<Mistake["state"], { label: string; like: string }> = {
   "came-back": { label: "came back", like: "failure" },
   unfixed: { label: "no fix", like: "held" },
-  "fix-held": { label: "fix waits", like: "held" },
+  "fix-held": { label: "fix pending review", like: "held" },
   "came-back-without-fix": { label: "came back without its fix", like: "held" },
   "not-seen-since": { label: "not seen since", like: "" },
 };
@@ -66,7 +66,7 @@ function Fixes({ mistake: { fixes, fixed }, bank }: { mistake: Mistake; bank: st
             <a href={lessonHref(id, bank)}>
               <Prose text={title} />
             </a>
-            {held && <Badge state="waits for approval" like="held" />}
+            {held && <Badge state="held" />}
           </p>
           {content !== title && <LongText text={lines.join("\n") || content} />}
         </div>

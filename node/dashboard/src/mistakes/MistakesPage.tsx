@@ -103,8 +103,8 @@ function Mistakes({ report, wanted, showAll }: ListProps) {
       )}
       {mistakes.length === 0 && !wanted && (
         <Empty title="No mistake is on record">
-          The writer names one when it reads a failed grade, a correction, a rejected call or a complaint. Runs that
-          nobody has reviewed may still be wrong.
+          The learning model names one when it reads a failed grade, a correction, a rejected call or a complaint. Runs
+          that nobody has reviewed may still be wrong.
         </Empty>
       )}
       <ul class="rows">

@@ -62,7 +62,8 @@ function QuestionItem({ question, report }: { question: Question; report: Mistak
             <textarea name="answer" rows={4} required />
           </label>
           <p class="meta">
-            Your words become a correction of the run.{held.length > 0 && " The waiting change is dropped."}
+            Your words become a correction of the run.
+            {held.length > 0 && " The change that is pending review is dropped."}
           </p>
         </>
       ),
@@ -95,8 +96,8 @@ function QuestionItem({ question, report }: { question: Question; report: Mistak
 function outcome({ released, corrected, withdrawn, warnings = [] }: Routes["mistakes/answer"][1]): string {
   const effects = [
     released.length > 0 && "Agents now get the change.",
-    withdrawn > 0 && `Dropped ${plural(withdrawn, "waiting change")}.`,
-    corrected && "The model will read your answer.",
+    withdrawn > 0 && `Dropped ${plural(withdrawn, "pending change")}.`,
+    corrected && "The learning model will read your answer.",
   ];
   return ["Answered.", ...effects.filter(Boolean), ...warnings.map(sentence)].join(" ");
 }

@@ -17,7 +17,7 @@ export function Undelivered({ report: { undelivered } }: { report: MistakesRepor
         {undelivered.slice(offset, offset + PAGE).map(({ run, received, state, detail, outcome, correction }) => (
           <li key={run + received} class="stack tight">
             <p class="meta">
-              <Badge state={state} like={state === "waiting" ? "active" : "held"} />
+              <Badge state={state === "waiting" ? "queued" : state} like={state === "waiting" ? "active" : "held"} />
               <samp>{run}</samp>
               {outcome !== "unknown" && <span>graded {outcome}</span>}
               <Ago time={received} />

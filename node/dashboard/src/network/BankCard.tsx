@@ -34,7 +34,7 @@ export function BankCard({ bank, health, mailbox, hasTeam = false }: Props) {
       <span>{bank.public ? "public" : "private"}</span>
       <span>{plural(bank.lessons, "lesson")}</span>
       {!!health?.missing_records && <span>{plural(health.missing_records, "record")} to fetch</span>}
-      {health && <Badge state={isWaiting ? "waiting" : isSplit ? "split" : health.state} />}
+      {health && <Badge state={isWaiting ? "members offline" : isSplit ? "split" : health.state} />}
     </p>
   );
   return (

@@ -5,7 +5,7 @@ import { label } from "./peers";
 const MAX_NAMED = 40;
 
 const GROUPS: { title: string; tone: string; states: MemberState[] }[] = [
-  { title: "reachable from this node", tone: "good", states: ["connected", "reachable"] },
+  { title: "reachable from this site", tone: "good", states: ["connected", "reachable"] },
   { title: "cut off", tone: "bad", states: ["cut-off"] },
   { title: "missing", tone: "warn", states: ["missing"] },
   { title: "through git", tone: "", states: ["mailbox"] },

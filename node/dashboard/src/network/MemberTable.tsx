@@ -10,7 +10,7 @@ import { linkState } from "./peers";
 
 function role({ status, curator, may_write }: Member): string {
   if (status !== "member" && status !== "guest") return status;
-  if (curator) return "curator";
+  if (curator) return "moderator";
   return may_write ? status : "reader";
 }
 
@@ -61,7 +61,7 @@ export function MemberTable({ bank, list, health, mailbox }: Props) {
 }
 
 function linkDetail(peer?: Peer, presence?: Presence): string {
-  if (presence?.state === "stopped") return "stopped cleanly";
+  if (presence?.state === "stopped") return "shut down cleanly";
   if (presence?.state === "reachable") return "through other members";
   return peer?.route === "direct" ? "" : (peer?.route ?? "");
 }

@@ -11,7 +11,7 @@ import { BankCard } from "./BankCard";
 async function sync(): Promise<string> {
   const { peers, missing } = await call("sync", { wait: true, timeout_ms: 5000 });
   if (missing.length) return `${plural(missing.length, "peer")} did not sync yet, and will catch up when online.`;
-  return peers.length ? `In sync with ${plural(peers.length, "peer")}.` : "This node has no peers to sync with.";
+  return peers.length ? `In sync with ${plural(peers.length, "peer")}.` : "This site has no peers to sync with.";
 }
 
 export function NetworkPage() {

@@ -30,7 +30,7 @@ export function PeerGraph({ peers, members, list }: { peers: Peer[]; members: Pr
         ))}
         <g class="info">
           <rect x="-40" y="-15" width="80" height="30" rx="15" />
-          <text y="4">this node</text>
+          <text y="4">this site</text>
         </g>
       </svg>
       <figcaption class="meta">{summary}</figcaption>

@@ -56,7 +56,7 @@ function Group({ title, group: { current, runs } }: { title: string; group: Less
         </p>
         {(current > 0 || runs.given.runs > 0) && (
           <p>
-            Given to <RunCounts runs={runs.given} />
+            Added to the prompt of <RunCounts runs={runs.given} />
           </p>
         )}
         {runs.called.runs > 0 && (
@@ -116,7 +116,7 @@ function Row({ lesson, bank }: { lesson: PeerLesson; bank?: string }) {
         </p>
       ))}
       <p>
-        Given to <RunCounts lesson={id} runs={runs.given} />
+        Added to the prompt of <RunCounts lesson={id} runs={runs.given} />
       </p>
       {is_routine && runs.given.runs > 0 && (
         <p>

@@ -7,7 +7,7 @@ export function SplitNotice({ since, members }: { since: string; members: Presen
   return (
     <p class="notice bad">
       <strong>
-        This node cannot reach {number(cutOff)} of {plural(members.length, "other member")}.
+        This site cannot reach {number(cutOff)} of {plural(members.length, "other member")}.
       </strong>{" "}
       The split began <Ago time={since} /> ({new Date(since).toLocaleString()}). Each side keeps working, and their
       lessons merge when a link returns. Check those machines and the network to them.

@@ -15,7 +15,7 @@ export function ActivityChart({ days }: { days: Day[] }) {
       <DailyBars
         days={days}
         series={[
-          ["given", "Given"],
+          ["given", "Added to prompts"],
           ["helped", "Helpful"],
         ]}
       />

@@ -41,7 +41,7 @@ export function AgentCosts({ agents, control, hasPrices }: Props) {
               <th class="wide-only">Seconds</th>
               <th class={hasPrices ? "wide-only" : undefined}>Tokens</th>
               <th class="wide-only">Of them cached</th>
-              <th class="wide-only">Writer's tokens</th>
+              <th class="wide-only">Learning tokens</th>
               {hasPrices && <th>Cost</th>}
               {control && <th>Memory</th>}
             </tr>
@@ -76,7 +76,7 @@ export function AgentCosts({ agents, control, hasPrices }: Props) {
       <p class="meta">
         Tasks and models change too, so only a control group shows what memory has caused.
         {agents.some(({ totals }) => totals.estimated) && " Tokens with ~ include estimates."}
-        {control && " The writer's tokens are for each run outside the control group."}
+        {control && " Learning tokens are what the learning model spent for each run outside the control group."}
         {unanswered > 0 && ` Left out: ${plural(unanswered, "run")} whose last call the provider did not answer.`}
       </p>
       {control && shown.control && ended(shown.control) < ended(control) && (

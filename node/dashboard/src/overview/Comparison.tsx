@@ -61,13 +61,13 @@ function CostRows({ cost }: { cost: CostComparison }) {
       )}
       <MeasureRow label={`Net tokens each${remark}`} measure={cost.net_tokens} />
       <tr class="part">
-        <td>The writer's</td>
+        <td>Learning model</td>
         <td>{fixed(cost.writer_tokens, 0)}</td>
         <td>0</td>
         <td>+{fixed(cost.writer_tokens, 0)}</td>
         <td />
       </tr>
-      <MeasureRow label="The agent's" measure={cost.tokens} level="part" />
+      <MeasureRow label="Agent" measure={cost.tokens} level="part" />
       <MeasureRow label="Cached input" measure={cost.cached_input_tokens} level="subpart" />
       <MeasureRow label="Cache writes" measure={cost.cache_write_tokens} level="subpart" />
       <MeasureRow label="Output" measure={cost.output_tokens} level="subpart" />

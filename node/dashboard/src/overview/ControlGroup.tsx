@@ -57,8 +57,8 @@ export function ControlGroupOff() {
         ) : (
           <>
             In a fleet, run <code>folklore fleet set --control-share 0.2</code>. Otherwise add{" "}
-            <code>control_share = 0.2</code> under <code>[hooks]</code> in the home's <code>folklore.toml</code>, and
-            restart the daemon.
+            <code>control_share = 0.2</code> under <code>[hooks]</code> in the data directory's{" "}
+            <code>folklore.toml</code>, and restart the daemon.
           </>
         )}
       </p>

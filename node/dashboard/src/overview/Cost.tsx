@@ -16,9 +16,9 @@ export function Cost({ totals }: { totals: Counts }) {
           <dd class="meta">Estimated, and counted in every request</dd>
         </div>
         <div>
-          <dt>The lesson-writing model</dt>
+          <dt>The learning model</dt>
           <dd>{number(writer_tokens)}</dd>
-          <dd class="meta">{plural(writer_calls, "call")}, screening included</dd>
+          <dd class="meta">{plural(writer_calls, "call")}, safety checks included</dd>
         </div>
       </dl>
       {!!cut_off_calls && (

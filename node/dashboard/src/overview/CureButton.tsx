@@ -21,7 +21,7 @@ function Cure({ error: { line, tag }, bank }: Props) {
         cure && (
           <>
             <p>Folklore changes nothing in your repository. Copy what you want to use.</p>
-            {cure.held && <p class="notice warn">The lesson for this error is held, so it is left out.</p>}
+            {cure.held && <p class="notice warn">The lesson for this error is pending review, so it is left out.</p>}
             <Copyable label="A task for an agent, to remove the cause" text={cure.task} />
             {cure.agents_md && <Copyable label="Or a line for AGENTS.md" text={cure.agents_md} />}
           </>

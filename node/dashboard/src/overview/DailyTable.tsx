@@ -13,6 +13,12 @@ const COLUMNS = [
   "writer_tokens",
 ] as const;
 
+/** The headings that differ from the API's names. */
+const HEADINGS: Partial<Record<(typeof COLUMNS)[number], string>> = {
+  given: "added to prompts",
+  writer_tokens: "learning tokens",
+};
+
 export function DailyTable({ days }: { days: Day[] }) {
   const active = days.filter((day) => COLUMNS.some((column) => day[column])).reverse();
   return (
@@ -24,7 +30,7 @@ export function DailyTable({ days }: { days: Day[] }) {
             <tr>
               <th>Date (UTC)</th>
               {COLUMNS.map((column) => (
-                <th key={column}>{column.replace("_", " ")}</th>
+                <th key={column}>{HEADINGS[column] ?? column.replace("_", " ")}</th>
               ))}
             </tr>
           </thead>

@@ -12,7 +12,7 @@ export function Ranking({ ranking: { earning, costing, hint } }: { ranking: Less
     <>
       <Card title="Lessons that earn their tokens" aside={earning.length > 0 && SCOPE}>
         {earning.length > 0 && <RankingTable lessons={earning} />}
-        {earning.length === 0 && !hint && <p>Trials have not yet shown that any lesson helps.</p>}
+        {earning.length === 0 && !hint && <p>A/B tests have not yet shown that any lesson helps.</p>}
         {hint && (
           <p>
             <Prose text={hint} />

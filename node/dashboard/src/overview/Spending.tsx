@@ -21,7 +21,7 @@ export function Spending({ models, money, hasControlGroup }: Props) {
           <thead>
             <tr>
               <th>Model</th>
-              <th>Used by</th>
+              <th>Role</th>
               <th class={money ? "wide-only" : undefined}>Input</th>
               <th class="wide-only">Of it cached</th>
               <th class="wide-only">Cache writes</th>
@@ -39,7 +39,7 @@ export function Spending({ models, money, hasControlGroup }: Props) {
       {!money && (
         <p class="aside">
           To see money, give each model <code>input</code> and <code>output</code> under <code>[prices."MODEL"]</code>{" "}
-          in the home's <code>folklore.toml</code>, in dollars for a million tokens, and restart the daemon.
+          in the data directory's <code>folklore.toml</code>, in dollars for a million tokens, and restart the daemon.
         </p>
       )}
     </Card>
@@ -72,7 +72,7 @@ function Sums({
           <dd>{dollars(agents)}</dd>
         </div>
         <div>
-          <dt>Spent by the lesson-writing model</dt>
+          <dt>Spent by the learning model</dt>
           <dd>{dollars(writer)}</dd>
         </div>
       </dl>
@@ -89,7 +89,7 @@ function Sums({
 function savingText({ dollars: { low, high }, conversations }: NonNullable<Money["saved"]>): string {
   const interval = `95% interval of the saving: ${signedDollars(low)} to ${signedDollars(high)}`;
   const chance = low <= 0 && high >= 0 ? ", so it may be chance" : "";
-  return `In ${plural(conversations, "conversation")} with lessons, after the writer's cost. ${interval}${chance}`;
+  return `In ${plural(conversations, "conversation")} with lessons, after the learning model's cost. ${interval}${chance}`;
 }
 
 function ModelRow({ spending, hasPrices }: { spending: ModelSpending; hasPrices: boolean }) {
@@ -99,7 +99,7 @@ function ModelRow({ spending, hasPrices }: { spending: ModelSpending; hasPrices:
   return (
     <tr>
       <td>{pricedName(spending)}</td>
-      <td>{spending.role}</td>
+      <td>{spending.role === "writer" ? "learning" : spending.role}</td>
       <td class={tokensClass}>{about + number(spending.input_tokens ?? 0)}</td>
       <td class="wide-only">{number(spending.cached_input_tokens ?? 0)}</td>
       <td class="wide-only">{number(spending.cache_write_tokens ?? 0)}</td>

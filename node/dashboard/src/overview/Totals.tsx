@@ -10,9 +10,9 @@ export function Totals({ totals, examples }: { totals: Counts; examples: number 
       learned,
       `here, counting each version; plus ${number(received)} from peers${imported ? `, ${number(imported)} imported` : ""}`,
     ],
-    ["Given to agents", given, `at this site only; ${plural(errors, "error")} seen`],
+    ["Added to prompts", given, `at this site only; ${plural(errors, "error")} seen`],
     ["Rated helpful", helped, `${number(hurt)} rated harmful`],
-    ["Examples given", examples_given, `${number(examples)} stored, from all sites`],
+    ["Examples added to prompts", examples_given, `${number(examples)} stored, from all sites`],
   ];
   return (
     <dl class="tiles">

@@ -17,7 +17,7 @@ export function MissingPrices({ settings }: { settings: string[] }) {
           <code>{setting}</code>
         </Fragment>
       ))}{" "}
-      in the home's <code>folklore.toml</code>, and restart the daemon.
+      in the data directory's <code>folklore.toml</code>, and restart the daemon.
     </>
   );
 }

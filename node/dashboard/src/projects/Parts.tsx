@@ -11,8 +11,9 @@ import { Prose } from "../ui/Prose";
 import { RichText } from "../ui/RichText";
 import { RuleNotices } from "./RuleNotices";
 
-const NO_PLACE = "Another part takes its place, or the playbook has no room for it";
-const NO_TOOL = "The agent lacks the script tool or a tool that this routine calls, or the playbook has no room for it";
+const NO_PLACE = "Another entry replaces it, or the playbook has reached its size limit";
+const NO_TOOL =
+  "The agent lacks the script tool or a tool that this routine calls, or the playbook has reached its size limit";
 
 /** The parts of an agent, of some tools or of a host. */
 type PartsOfPlace = Pick<Playbook, "sections" | "left_out" | "waiting">;
@@ -110,7 +111,7 @@ function withheldLines({ left_out, waiting }: PartsOfPlace, { rules, bank }: Han
           <Badge state="suspended" />
         ) : (
           <>
-            <Badge state="not given" like="held" />
+            <Badge state="left out" like="held" />
             <span>
               <Prose text={sentence(rule.left_out ?? (rule.routine ? NO_TOOL : NO_PLACE))} />
             </span>
@@ -124,7 +125,7 @@ function withheldLines({ left_out, waiting }: PartsOfPlace, { rules, bank }: Han
     <div key={id} class="withheld stack tight">
       <p class="verbatim">{markPassages(text, private_words)}</p>
       <p class="meta">
-        <Badge state="waiting" like="held" />
+        <Badge state="held" />
         {concern && <span>It {concern}.</span>}
         {private_words.length > 0 && <span>The marked words may be private.</span>}
         <a href={href("review")}>Decide in Review</a>

@@ -43,7 +43,9 @@ export function PlacesCard({ handbook }: { handbook: Handbook }) {
   };
   return (
     <Card title="Tools and hosts" aside={<span class="meta">{counts}</span>}>
-      <p class="meta">All agents of the bank share these parts. A run gets only those of its own tools and hosts.</p>
+      <p class="meta">
+        All agents of the bank share these playbook entries. A run gets only those of its own tools and hosts.
+      </p>
       <input
         type="search"
         aria-label="Find a tool or a host"
@@ -81,12 +83,12 @@ function Place({ place, handbook }: { place: PlaceSummary; handbook: Handbook })
         </button>
         <p class="meta">
           {kind === "tools" && <Badge state={hasNamesake ? `tool, definition ${id.slice(0, 4)}` : "tool"} />}
-          {waiting > 0 && <Badge state={`${number(waiting)} waiting`} like="held" />}
+          {waiting > 0 && <Badge state={`${number(waiting)} pending review`} like="held" />}
           {environment_parts > 0 && (
             <Badge state={`${number(environment_parts)} only in ${handbook.environment}`} like="held" verbatim />
           )}
           {followed_parts > 0 && <Badge state={`${number(followed_parts)} from public banks`} />}
-          <span>{plural(parts, "part")}</span>
+          <span>{plural(parts, "entry", "entries")}</span>
           {room.used_chars > 0 && <Room room={room} />}
           {further > 0 && (
             <span>{room.used_chars > 0 ? `and ${number(further)} more` : plural(further, "character")}</span>
@@ -97,7 +99,7 @@ function Place({ place, handbook }: { place: PlaceSummary; handbook: Handbook })
         <div class="stack parts">
           <p class="meta">
             {WHO_GETS[kind]}
-            {further > 0 && " Parts from people, production or other banks take none of the writer's room."}
+            {further > 0 && " Entries from people, production or other banks do not count towards the size limit."}
           </p>
           {handbook.place?.id === id ? <Parts parts={handbook.place} handbook={handbook} /> : <p aria-busy>Loading…</p>}
         </div>

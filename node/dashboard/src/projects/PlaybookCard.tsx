@@ -31,17 +31,17 @@ export function PlaybookCard({ playbook, handbook }: { playbook: Playbook; handb
               : "This agent gets none of it so far."}
             {sections.length > 0 && left_out.length + waiting.length > 0 && " Shaded lines are left out."}
           </span>
-          {room.used_chars > 0 && <Room room={room} label={`Its own parts${handbook.environment ? " here" : ""}:`} />}
+          {room.used_chars > 0 && <Room room={room} label={`Its own entries${handbook.environment ? " here" : ""}:`} />}
         </p>
       ) : (
         <p class="notice info">
-          This site's agents get only the parts that match a task. To give them all of it, set{" "}
+          This site's agents get only the entries that match a task. To add the whole playbook to their prompts, set{" "}
           <code>induction.playbook</code>.
         </p>
       )}
       {places.size > 0 && <PlaceLinks places={[...places.values()]} />}
       {!tools_known && handbook.places.some(({ kind }) => kind === "tools") && (
-        <p class="aside">It has not run at this site, so it is not known which tools' parts it gets.</p>
+        <p class="aside">It has not run at this site, so it is not known which tools' entries it gets.</p>
       )}
       <Parts parts={{ ...playbook, sections: own }} handbook={handbook} />
     </Card>
@@ -52,7 +52,7 @@ function PlaceLinks({ places }: { places: PlaceLabel[] }) {
   const open = useOpenPlace();
   return (
     <p class="aside">
-      That includes the parts for{" "}
+      That includes the entries for{" "}
       {places
         .toSorted((a, b) => a.name.localeCompare(b.name))
         .map((place, index) => (

@@ -36,7 +36,7 @@ export function ProjectPage({ params }: { params: URLSearchParams }) {
   return (
     <Page
       title={name ? `Project ${name}` : "Without a project"}
-      lead="The rules that agents are given, and how they came about."
+      lead="The rules that are added to agents' prompts, and how they came about."
       actions={<ProjectSelect projects={projects} current={linkTo({ name, bank })} />}
     >
       <Environments projects={projects.filter((it) => it.bank === bank)} name={name} />

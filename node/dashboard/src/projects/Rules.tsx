@@ -53,7 +53,7 @@ export function Rules({ handbook }: { handbook: Handbook }) {
         </Card>
       )}
       {leftOut.length > 0 && (
-        <Card title="Not given to agents" aside={<a href={href("review")}>Open Review</a>}>
+        <Card title="Left out of prompts" aside={<a href={href("review")}>Open Review</a>}>
           {leftOut.map(article)}
         </Card>
       )}

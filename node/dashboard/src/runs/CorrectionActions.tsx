@@ -5,8 +5,8 @@ import { dialog } from "../ui/Dialog";
 import { asTyped, correctionWarnings } from "./corrections";
 
 const CONSEQUENCES =
-  "The model no longer reads the old text. Lessons that rest on this run alone are withdrawn at every site, and the " +
-  "model gets the run again. The outcome stays.";
+  "The learning model no longer reads the old text. Lessons that rest on this run alone are withdrawn at every site, " +
+  "and the model gets the run again. The outcome stays.";
 
 /** Changes or removes a run's corrections and its right answer. */
 export function CorrectionActions({ detail: { run, grade } }: { detail: RunDetail }) {

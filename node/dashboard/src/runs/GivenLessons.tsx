@@ -19,7 +19,7 @@ export function GivenLessons({ detail, children }: { detail: RunDetail; children
   const stepsOf = (id: string) => routine_steps.filter(({ routine }) => routine === id);
   const ids = given.toSorted((one, other) => Math.sign(stepsOf(other).length) - Math.sign(stepsOf(one).length));
   return (
-    <Card title="What it was given">
+    <Card title="Added to the prompt">
       {ids.length + given_examples.length === 0 && <p class="meta">{children}</p>}
       <ul class="rows">
         {ids.slice(offset, offset + PAGE).map((id) => (

@@ -32,7 +32,7 @@ export function GradeForm({ run }: { run: Run }) {
       }
       if (reply.waiting) return "The run's site is out of reach. The grade is stored here, and will be delivered.";
       const graded = outcome === "success" ? "Marked as passed." : "Marked as failed.";
-      return hasText && reply.queued ? `${graded} The model will read your correction.` : graded;
+      return hasText && reply.queued ? `${graded} The learning model will read your correction.` : graded;
     });
   const save = (event: Event) => {
     event.preventDefault();

@@ -14,12 +14,19 @@ import { Loaded } from "../ui/Loaded";
 import { PAGE, Pager, useOffset } from "../ui/Pager";
 import { ModelNotices } from "./ModelNotices";
 
+const STATES: Record<Job["state"], string> = {
+  waiting: "queued",
+  running: "running",
+  failed: "failed",
+  held: "paused",
+};
+
 export function JobQueue() {
   const [offset, setOffset] = useOffset("jobs_offset");
   const query = useQuery("jobs", null);
   const counts = query.data && (
     <span class="meta">
-      {number(query.data.waiting)} waiting, {number(query.data.failed)} failed
+      {number(query.data.waiting)} queued, {number(query.data.failed)} failed
     </span>
   );
   return (
@@ -30,9 +37,7 @@ export function JobQueue() {
             <ModelNotices {...load} />
             {error && jobs.length > 0 && <p class="notice warn">{sentence(error)}</p>}
             {jobs.length === 0 && (
-              <Empty title="No model jobs">
-                Corrections and other runs wait here for the model that writes lessons.
-              </Empty>
+              <Empty title="No model jobs">Corrections and other runs are queued here for the learning model.</Empty>
             )}
             <ul class="rows">
               {jobs.slice(offset, offset + PAGE).map((job) => (
@@ -62,11 +67,11 @@ function JobItem({ job: { id, state, ask, runs, subject, service, queued, reason
   return (
     <li class="stack tight">
       <p class="meta">
-        <Badge state={state} />
+        <Badge state={STATES[state]} like={state} />
         <span>
-          {ask}
+          {ask === "reflection" ? "learning" : ask}
           {runs.length > 0 && `, ${plural(runs.length, "run")}`}
-          {subject && " on "}
+          {subject && " from "}
           {subject?.run ? <a href={href(`runs/${subject.run}`)}>{subject.description}</a> : subject?.description}
         </span>
         <Ago time={queued} />

@@ -7,23 +7,25 @@ export function ModelNotices({ dropped_jobs, overflow_corrections, held_tasks, s
     <>
       {!!dropped_jobs?.count && (
         <p class="notice warn">
-          The model fell behind, so this site dropped {plural(dropped_jobs.count, "routine job")}. Grades and
-          corrections are never dropped.
+          The learning model fell behind, so this site dropped {plural(dropped_jobs.count, "low-priority job")}. Grades
+          and corrections are never dropped.
         </p>
       )}
       {!!overflow_corrections && (
         <p class="notice warn">
-          The model's queue is full, with {plural(overflow_corrections, "more correction")} waiting on disk.
+          The learning model's queue is full, with {plural(overflow_corrections, "more correction")} queued on disk.
         </p>
       )}
       {!!held_tasks && (
         <p class="notice">
-          The model has not read the runs of {plural(held_tasks, "task")} yet. It waits for more, to read them together.
+          The runs of {plural(held_tasks, "task")} are queued, so that the learning model can read them in one batch
+          with later runs.
         </p>
       )}
       {screening_paused && (
         <p class="notice warn">
-          Screening is paused, so only the rules check other sites' new lessons: {screening_paused}
+          Safety checks by the model are paused, so only built-in patterns check other sites' new lessons:{" "}
+          {screening_paused}
         </p>
       )}
     </>

@@ -37,7 +37,7 @@ export function RunFilterBar({ filters, projects, hasControl }: Props) {
         Contains
         <input
           type="search"
-          placeholder="Words, feedback or a name"
+          placeholder="Words, feedback or an agent"
           value={text}
           onInput={({ currentTarget: { value } }) => {
             setText(value);

@@ -50,17 +50,18 @@ export function RunPage({ id, filters }: { id: string; filters: RunFilters }) {
               <Steps detail={detail} offset={offset} onPage={setOffset} />
               <GivenLessons detail={detail}>{nothingGiven(detail)}</GivenLessons>
               <OtherLessons title="What was withheld" ids={detail.withheld}>
-                It would have got these, but for a trial or because they are stopped.
+                These lessons matched the run, but an A/B test withheld them or they are disabled.
               </OtherLessons>
               <RunPrecedents precedents={detail.given_precedents} />
             </div>
             <div class="stack">
               <Grade detail={detail} />
               <RunLessons title="What it taught" ids={detail.lessons} examples={detail.examples}>
-                Nothing so far. Its lessons go to bank {bankName(banks, detail.run.bank)}, or wait in the view Review.
+                Nothing so far. Its lessons go to bank {bankName(banks, detail.run.bank)}. Those that are pending review
+                appear in Review.
               </RunLessons>
               <OtherLessons title="Read alongside" ids={detail.read_for}>
-                The model had this run before it when it wrote these rules. They rest on other runs, or a later grade
+                The learning model read this run when it wrote these rules. They rest on other runs, or a later grade
                 took back this one's support.
               </OtherLessons>
             </div>

@@ -16,6 +16,13 @@ const TONES = {
   bad: ["withdrawn", "failure", "failed", "hurt", "cut-off", "refused", "split", "hurts", "removed", "suspended"],
 };
 
+/** The manual's terms for the states that the API calls otherwise. */
+const TERMS = new Map([
+  ["held", "pending review"],
+  ["stopped", "disabled"],
+  ["suspended", "disabled"],
+]);
+
 /** The CSS class for a state of a lesson, run, job, bank or peer. */
 export function tone(state: string): string {
   return Object.entries(TONES).find(([, states]) => states.includes(state))?.[0] ?? "";
@@ -30,5 +37,5 @@ interface Props {
 }
 
 export function Badge({ state, like = state, verbatim }: Props) {
-  return <span class={`badge ${tone(like)}`}>{verbatim ? state : state.replace("-", " ")}</span>;
+  return <span class={`badge ${tone(like)}`}>{verbatim ? state : (TERMS.get(state) ?? state.replace("-", " "))}</span>;
 }
