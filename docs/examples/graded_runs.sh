@@ -1,5 +1,5 @@
 #!/bin/sh
-# Records graded runs until a lesson is stopped, for docs/guides/control-group.md.
+# Records graded runs until a lesson is disabled, for docs/guides/control-group.md.
 #
 # The shop has dropped its reserve account, so a run fails exactly if it gets the lesson that names it.
 set -eu
@@ -13,9 +13,9 @@ for _ in $(seq 200); do
         *) outcome=success ;;
     esac
     folklore end "$run" --outcome "$outcome" > /dev/null
-    if folklore list | grep -F '[stopped]' > /dev/null; then
+    if folklore list --json | grep -E '"stopped": ?true' > /dev/null; then
         exit 0
     fi
 done
-echo "No lesson was stopped. Are trials on?" >&2
+echo "No lesson was disabled. Are A/B tests on?" >&2
 exit 1

@@ -1,8 +1,8 @@
 """A stand-in for OpenAI's server, for docs/guides/quickstart.md. Usage: orders_model.py PORT.
 
 As the model of an agent with tools, it calls a routine if it is given one. Otherwise it reads the docs, and then writes
-a script, or fetches one record after another if it has no script tool. As the writer, it keeps that script as a
-routine, and answers a correction with a check. It finds every other site's lesson harmless, and leaves all other
+a script, or fetches one record after another if it has no script tool. As the learning model, it keeps that script
+as a routine, and answers a correction with a check. It finds every other site's lesson harmless, and leaves all other
 requests to refund_model.py.
 """
 
