@@ -115,7 +115,7 @@ def run_with_examples(steps: list[Step], folder: Path, **variables: str) -> None
 def test_the_quickstart_saves_turns_at_another_site_and_then_adds_feedback(project: Path) -> None:
     steps = steps_of(QUICKSTART.read_text(encoding="utf-8"))
     turns = [step.shown[0][:7] for step in steps if "orders_agent.py" in step.command]
-    assert turns == ["6 turns", "3 turns", "2 turns", "2 turns", "2 turns"]
+    assert turns == ["6 turns", "3 turns", "2 turns", "2 turns", "2 turns", "2 turns"]
     assert any("Not seen since" in line for step in steps for line in step.shown)
     assert any("1 of 1 graded run passed" in line for step in steps for line in step.shown)
     assert any("damaged parcel: reserve 1" in line for step in steps for line in step.shown)
