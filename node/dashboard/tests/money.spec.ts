@@ -103,14 +103,14 @@ test("a phone shows an agent's cost and its whole comparison with the control gr
   await ui.goto("about:blank");
   await ui.goto(daemon.cli("ui"));
   const averages = ui.getByRole("group", { name: "Averages by agent" });
-  await averages.scrollIntoViewIfNeeded();
+  await averages.evaluate((it) => it.scrollIntoView());
+  await ui.screenshot({ path: info.outputPath("phone.png") });
   const row = averages.getByRole("row", { name: "quarterly" });
   await expect(row.getByRole("cell", { name: "$1.68" })).toBeInViewport({ ratio: 0.99 });
   const conclusion = row.getByText("Too little data");
   await expect(conclusion).toBeInViewport({ ratio: 0.99 });
   expect(await conclusion.evaluate((it) => it.clientWidth / it.clientHeight)).toBeGreaterThan(1.5);
   expect(await averages.evaluate((it) => it.scrollWidth - it.clientWidth)).toBe(0);
-  await ui.screenshot({ path: info.outputPath("phone.png") });
 });
 
 test("the overview says while the learning model is failing, and counts only what it has served", async ({

@@ -57,7 +57,7 @@ test("another site's code is approved or declined before it can be tried again",
   await page.goto(daemon.cli("ui"));
   await open(page, "Review");
   const item = page.getByRole("listitem").filter({ hasText: "count_repairs" });
-  await expect(item).toContainText(/has yet to judge.*It is suspended/);
+  await expect(item).toContainText(/has not had its safety check.*It is suspended/);
   await expect(item.getByRole("button")).toHaveText(["Approve", "Decline", "Dispute"]);
   await button(item, "Dispute").click();
   await expect(page.getByRole("dialog")).toContainText("every site, also its author's");
@@ -73,7 +73,7 @@ test("another site's code is approved or declined before it can be tried again",
   await submit(page, "Decline");
   await expect(item).toHaveCount(0);
   expect(daemon.cli("list")).toContain("[pending review] [routine]");
-  expect(author.cli("list")).not.toMatch(/held|disputed/);
+  expect(author.cli("list")).not.toMatch(/held|pending review|disputed/);
 });
 
 for (const [name, screen] of Object.entries(SCREENS)) {
