@@ -181,6 +181,6 @@ fn jobs_are_listed_retried_and_dropped_in_text() {
     node.json(["import", &file, "--induce", "openai"]);
     let id = text(&node.json(["jobs"])["jobs"][0]["id"]);
     assert_says(&node, &["jobs"], "", "1 job waiting, 0 failed");
-    assert_says(&node, &["jobs", "retry", &id], "", " waits again");
+    assert_says(&node, &["jobs", "retry", &id], "", " is queued again");
     assert_says(&node, &["jobs", "drop", &id], "", " is dropped");
 }

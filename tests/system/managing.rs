@@ -265,9 +265,9 @@ fn a_token_for_one_bank_cannot_tell_which_projects_other_banks_have() {
 }
 
 #[test]
-fn help_opens_with_the_everyday_commands_and_omits_none() {
-    let help = finish(folklore(["--help"]), None).ok().stdout;
-    let (everyday, _) = help.split_once("Tend lessons:").unwrap();
+fn the_full_help_opens_with_the_everyday_commands_and_omits_none() {
+    let help = finish(folklore(["help", "--all"]), None).ok().stdout;
+    let (everyday, _) = help.split_once("Manage lessons:").unwrap();
     assert!(
         ["install", "teach", "list", "edit", "remove"].iter().all(|name| everyday.contains(&format!("\n  {name}  ")))
     );

@@ -116,7 +116,7 @@ fn commands_reach_the_daemon_and_create_no_home() {
     setup.token = text(&setup.server.json(["token", "create", "operator", "--scope", "admin"])["token"]);
     assert_eq!(setup.run(&["doctor", "--json"]).ok().json()["ok"], true);
     for local_only in ["init", "up", "down"] {
-        setup.fails(&[local_only, "--url", &setup.url], 2, "only on a local home");
+        setup.fails(&[local_only, "--url", &setup.url], 2, "only on a local data directory");
     }
     setup.fails(&["down"], 2, "FOLKLORE_URL");
     assert!(!setup.machine.data().exists());

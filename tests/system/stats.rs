@@ -116,7 +116,7 @@ fn a_held_fix_is_never_printed_as_trusted() {
     fail_in_hook(&node, ERROR);
     for args in [&["stats"][..], &["recall", ERROR], &["show", &id]] {
         let shown = finish(folklore([args, &["--data", node.data().to_str().unwrap()]].concat()), None).ok().stdout;
-        assert!(shown.contains("held") && !shown.contains("trusted"), "{shown}");
+        assert!(shown.contains("pending review") && !shown.contains("trusted"), "{shown}");
     }
 }
 

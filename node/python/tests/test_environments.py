@@ -74,7 +74,7 @@ def state_of(site: Site, lesson_id: str) -> Json:
     trail = shown["trail"]
     del trail["given"]
     del trail["runs_here"]["in_other_environments"]
-    trail["notes"] = [note for note in trail["notes"] if not note.startswith("This node has given it")]
+    trail["notes"] = [note for note in trail["notes"] if not note.startswith("This node has added it")]
     return shown
 
 

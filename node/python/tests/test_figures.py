@@ -134,5 +134,5 @@ def test_a_playbooks_size_and_its_parts_use_are_those_of_real_requests(fleet: Fl
     assert trail["given"] == part["given"] == len(requests)
     assert (trail["trial"]["on"], trail["trial"]["exempt"], trail["trial"]["withheld_share"]) == (True, True, 0)
     text = " ".join(site.daemon.text("show", part["id"]).split())
-    assert "It is never withheld, because it is part of a playbook." in text
+    assert "It is never withheld, because it is a playbook entry." in text
     assert "At this site, 3 ended runs got it: 3 passed, 0 failed, and 0 had no grade." in text

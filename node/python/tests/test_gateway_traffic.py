@@ -148,7 +148,7 @@ def test_unread_calls_and_a_missing_author_are_reported(url: str, upstream: Upst
     HTTP.post(url + CHAT, content=bomb, headers={"Content-Encoding": "gzip"})
     assert upstream.received[-1].body == bomb
     assert HTTP.get(f"{url}/v1/responses", headers={"Connection": "Upgrade", "Upgrade": "websocket"}).status_code == 426
-    wait_for(lambda: "no model reflects" in log_of(daemon).read_text(), "the warning")
+    wait_for(lambda: "no model learns from" in log_of(daemon).read_text(), "the warning")
     health = HTTP.get(f"{url}/folklore/health").json()
     assert health["author"] is False
     assert health["calls"]["unread"] == dict.fromkeys(

@@ -161,7 +161,7 @@ def test_rules_that_wait_for_approval_again_are_reported_and_a_rejected_change_s
     assert erase(site)["rules"] == 2
     wait_for(lambda: lost(site) == {"proposed": 2}, "the proposals")
     assert doctor(site) == [False]
-    assert "a curator has yet to approve 2 rules again" in site.daemon.text("review")
+    assert "a moderator has yet to approve 2 rules again" in site.daemon.text("review")
     for proposal in site.daemon.cli("review")["lessons"]:
         site.post("hook/approve", id=proposal["id"])
     assert lost(site) == {}

@@ -82,7 +82,7 @@ def test_a_new_file_names_a_host_or_known_tools(yard: Yard, folder: Folder) -> N
     assert "yard.corp" not in str(stored(yard.site)) + folder.file("wiki.md").read_text()
     assert folder.load() == checkout.load() == []
 
-    for place, refusal in [("tools pay", "their definitions are unknown"), ("the moon", "is no place")]:
+    for place, refusal in [("tools pay", "their definitions are unknown"), ("the moon", "is not a scope")]:
         folder.add("other.md", f"---\nplace: {place}\n---\n# Other\n\nPay in the morning.\n")
         assert refusal in folder.output("--yes")
 

@@ -322,7 +322,7 @@ def test_under_approval_a_write_token_proposes_and_removes_nothing(yard: Yard, f
     assert not site.post("review")["lessons"]
 
     backup.rename(counting)
-    assert folder.output_with(token).count("waits for approval") == 2
+    assert folder.output_with(token).count("is pending review") == 2
     assert given(yard) == [TABLES, COUNTS]
     assert "nothing to change" in folder.output_with(token)
     assert len(folder.export()["unimported"]) == 2

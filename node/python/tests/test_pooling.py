@@ -239,7 +239,7 @@ def test_doctor_reports_the_cases_that_cannot_be_pooled(new_daemon: NewDaemon, t
     member.daemon.cli("sync", "--wait")
     rows = [("Larkspur", "Tipping")] * 50
     import_table(member, tmp_path / "history.csv", rows)
-    wait_for(lambda: "quota has no room" in member.pool_check(), "the shortfall")
+    wait_for(lambda: "quota is full" in member.pool_check(), "the shortfall")
     owner.daemon.cli("bank", "policy", "--author-quota", "4000")
     wait_for(lambda: "this site pools" in member.pool_check(), "the rest")
     wait_for(lambda: owner.counts() == member.counts() and owner.counts(), "the whole table")

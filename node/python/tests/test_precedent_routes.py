@@ -328,7 +328,7 @@ def test_the_operator_learns_that_precedents_are_stopped_or_replaced_by_examples
     table.write_text("input,expected\n" + "".join(rows))
     assert "no better than the commonest answer" in site.command("import", str(table), "--project", PROJECT)
     assert work(site, "next", LARKSPUR, passes=None) == []
-    assert "They are stopped" in site.command("why", "next")
-    assert f"stopped in project {PROJECT}" in doctor_row(site)
+    assert "They are disabled" in site.command("why", "next")
+    assert f"disabled in project {PROJECT}" in doctor_row(site)
     site.daemon.cli("bank", "policy", BANK, "--customer-data", "no", "--examples", "on")
     assert "bank fleet has examples on" in doctor_row(site)

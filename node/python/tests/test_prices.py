@@ -192,4 +192,4 @@ def test_runs_are_sorted_by_money_and_an_agent_has_their_mean(site: PricedSite) 
     page = site.post("runs/recent", finished=True, order="dollars")
     assert [page["prices"][run["id"]]["dollars"] for run in page["runs"]] == [3, 2, 0], json.dumps(page)
     assert [agent["dollars"] for agent in site.daemon.cli("stats")["agents"]] == [5]
-    assert re.search(r"writer's tokens +cost.*\n.* \$1\.67", site.daemon.text("stats"))
+    assert re.search(r"learning tokens +cost.*\n.* \$1\.67", site.daemon.text("stats"))

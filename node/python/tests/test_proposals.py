@@ -74,7 +74,7 @@ def test_versions_wait_at_every_site_until_a_curator_approves_one(fleet: Fleet) 
     all_give(fleet, FIRST)
     wait_for(lambda: waiting(owner) == [third], "the latest proposal")
     assert [hit["lesson"]["id"] for hit in member.post("recall", task=HEADING)["hits"]] == [first]
-    assert "curator" in refusal(member, "hook/approve", id=third)
+    assert "moderator" in refusal(member, "hook/approve", id=third)
     assert "--local" in refusal(owner, "hook/approve", id=third, local=True)
 
     # An approval covers the text that was read, although the writer has gone on.
@@ -110,7 +110,7 @@ def test_a_new_rule_waits_and_turning_approval_off_applies_it(fleet: Fleet) -> N
     write(site, "kettle", "repair")
     second = write(site, "toaster", "refund")
     assert given(site) == {}
-    assert "were waiting: 1" in switch(site, "off")
+    assert "were pending review: 1" in switch(site, "off")
     assert given(site) == SECOND
     switch(site, "on")
     assert site.ids() == [second]
@@ -196,7 +196,7 @@ def test_a_members_edit_waits_and_a_curators_applies(fleet: Fleet) -> None:
     switch(owner, "on")
     catch_up(fleet)
     said = member.daemon.text("edit", first, f"{HEADING}\n- kettle: refund")
-    assert said.startswith("waiting: ")
+    assert said.startswith("pending review: ")
     assert "is unchanged" in said
     assert "is withdrawn" not in said
     all_give(fleet, FIRST)

@@ -101,7 +101,7 @@ def test_a_new_rule_that_loses_its_answer_waits(fleet: Fleet) -> None:
     [item] = waiting(site)
     assert "folklore teach" in item["remedy"]
     [check] = [check for check in site.post("doctor")["checks"] if check["name"] == "redaction"]
-    assert "1 lesson waits" in check["detail"]
+    assert "1 lesson is pending review" in check["detail"]
     assert "--customer-data" not in check["detail"]
 
 

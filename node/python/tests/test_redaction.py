@@ -228,7 +228,7 @@ def test_a_lesson_with_an_essential_word_waits_on_its_node_until_it_is_approved(
     assert not waiting(peer)
     [check] = redaction_checks(daemon)
     assert not check["ok"]
-    assert "1 lesson waits" in check["detail"]
+    assert "1 lesson is pending review" in check["detail"]
     assert "folklore bank policy team --customer-data no" in check["detail"]
 
     token = daemon.cli("token", "create", "agent", "--scope", "write")["token"]

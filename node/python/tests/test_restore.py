@@ -170,7 +170,7 @@ def test_a_member_may_restore_but_only_a_curator_removes_and_that_wins_too(fleet
     owner, member = fleet.add_site(), fleet.add_site()
     start = moment()
     good, _ = spoil(fleet, owner)
-    assert "curator" in refusal(member, 403, project="desk", at=start)
+    assert "moderator" in refusal(member, 403, project="desk", at=start)
     restore(member, good)
     fleet.agree_on(GOOD)
     fleet.split([owner], [member])

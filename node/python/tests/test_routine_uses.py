@@ -266,7 +266,7 @@ def test_a_person_sees_a_suspended_routine_and_has_it_tried_again(clerk: Clerk, 
     assert (item["finding"], CODE in item["text"]) == ("suspended", True)
     assert f"`folklore approve {routine.id[:16]}" in item["remedy"]
 
-    assert f"[routine] [suspended] {routine.name}" in site.daemon.text("list", "--routines")
+    assert f"[routine] [disabled] {routine.name}" in site.daemon.text("list", "--routines")
 
     site.daemon.cli("approve", routine.id, "--retry")
     site.restart()

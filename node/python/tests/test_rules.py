@@ -107,6 +107,25 @@ def test_calls_stay_rare_after_rewordings_and_a_restart_but_words_and_new_subjec
     assert (len(site.prompts), site.jobs()["held_tasks"]) == (calls + 2, 1)
 
 
+@pytest.mark.parametrize("command", ["learn --now", "jobs retry attempts"])
+def test_a_command_has_the_queued_runs_read_at_once(fleet: Fleet, command: str) -> None:
+    site = fleet.add_site(speedup=1)
+    fleet.write = lambda prompt: []
+    for number in range(24):
+        site.decide("kettle", "repair", name=f"early{number}", note=f"Age: {number}")
+    site.learn("kettle", "repair")
+    calls = len(site.prompts)
+    site.decide("kettle", "repair", name="queued", note="Age: 99")
+    assert (len(site.prompts), site.jobs()["held_tasks"]) == (calls, 1)
+    assert "folklore learn --now" in site.daemon.text("why", "queued")
+    assert "folklore learn --now" in site.daemon.text("jobs")
+
+    assert "go to the learning model now" in site.daemon.text(*command.split())
+    wait_for(lambda: len(site.prompts) > calls, "the call")
+    assert "Age: 99" in site.prompts[-1]
+    assert site.jobs()["held_tasks"] == 0
+
+
 def test_a_rare_call_reads_several_windows_and_may_write_more_rules(fleet: Fleet) -> None:
     site = fleet.add_site(speedup=1, window=8)
     fleet.write = lambda prompt: []

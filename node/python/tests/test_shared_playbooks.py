@@ -307,7 +307,7 @@ def test_a_followers_own_findings_come_first_and_its_writer_cannot_replace_publi
 
 def test_a_contributors_playbook_waits_for_a_curator(publisher: Organisation, follower: Organisation) -> None:
     follower.learn(pitfall())
-    assert "Its curators will find" in follower.daemon.text("share", "--all-tools", "--yes")
+    assert "Its moderators will find" in follower.daemon.text("share", "--all-tools", "--yes")
     publisher.daemon.cli("team", "sync")
     [waiting] = publisher.daemon.cli("review", "--bank", "commons")["lessons"]
     publisher.daemon.cli("withdraw", waiting["id"], "--bank", "commons", "--reason", "It takes comments.")

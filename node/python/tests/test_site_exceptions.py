@@ -193,7 +193,7 @@ def test_it_comes_for_a_phrase_that_only_a_later_version_has(shops: Shops) -> No
     a.write(add_shipping, PARCEL)
     sync(shops)
     assert b.limits("My samovar leaks.") == [700]
-    assert "no writer reads its runs" in b.site.daemon._run("why", b.run).stdout
+    assert "no learning model reads its runs" in b.site.daemon._run("why", b.run).stdout
     calls = len(b.site.prompts)
     b.send("/folklore/end", outcome="failure", expected="refund")
     b.read_grades()

@@ -19,7 +19,7 @@ pub(crate) const OLDEST_LEFT_OUT: &str = "the model does not get the run's oldes
 
 /// The reply to a correction for which neither the queue nor its overflow has room.
 pub(crate) const QUEUE_FULL: &str = "the outcome is stored, but its correction is not queued, because too many \
-    corrections wait for the model: see 'folklore jobs', and send it again later";
+    corrections are queued for the model: see 'folklore jobs', and send it again later";
 
 /// The warnings about a grade that is stored whole. The libraries know them by their first four words.
 pub(crate) const RUN_LACKS_STEPS: &str = "the grade is stored, but its run may lack steps, because a gateway has lost \

@@ -49,8 +49,8 @@ impl NoExample {
             }
             Self::Refused => "the right answer made no example, because this node may not write to the bank",
             Self::Redacted => {
-                "the right answer made no example, because redaction would change it: if it holds no secret, list \
-                 its values in the file redact.allow of each site's home"
+                "the right answer made no example, because redaction would change it: if it holds no secret, list its \
+                 values in the file redact.allow of each site's data directory"
             }
             Self::Characters => {
                 "the right answer made no example, because it has characters that a bank cannot store as they are, \

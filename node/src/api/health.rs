@@ -77,15 +77,17 @@ impl ModelLoad {
 
     pub fn describe_overflow(&self) -> Option<String> {
         let count = self.overflow_corrections;
-        (count > 0).then(|| format!("{count} more wait on disk, and are queued as the model works off the others"))
+        (count > 0)
+            .then(|| format!("{count} more are saved on disk, and enter the queue as the model finishes the others"))
     }
 
     pub fn describe_held(&self) -> Option<String> {
         let count = self.held_tasks;
         (count > 0).then(|| {
             format!(
-                "{count}, which the model has not read yet. They wait for further runs to share a call, for up to 3 \
-                 days if an agent has many grades and a steady pass rate; 'folklore jobs retry attempts' ends that"
+                "{count}, which the model has not read yet. They stay queued until further runs fill a batch, for up \
+                 to 3 days if an agent has many grades and a steady pass rate; 'folklore learn --now' has them read \
+                 now"
             )
         })
     }
@@ -94,14 +96,17 @@ impl ModelLoad {
         let count = self.held_replies;
         (count > 0).then(|| {
             format!(
-                "{count}, which the model has not searched for complaints yet. They wait for up to 10 minutes to share \
-                 a call; 'folklore jobs retry attempts' ends that"
+                "{count}, which the model has not searched for complaints yet. They stay queued for up to 10 minutes, \
+                 to fill a batch; 'folklore learn --now' has them read now"
             )
         })
     }
 
     pub fn describe_verdicts(&self) -> Option<String> {
-        Some(format!("held lessons get no verdict from this node's model: {}", self.verdicts_paused.as_ref()?))
+        Some(format!(
+            "lessons pending review get no safety check from this node's model: {}",
+            self.verdicts_paused.as_ref()?
+        ))
     }
 
     pub fn describe_screening(&self) -> Option<String> {

@@ -130,7 +130,7 @@ impl LostRules {
         }
         if !self.proposed.is_empty() {
             let rules = rules(self.proposed.len());
-            reasons.push(format!("a curator has yet to approve {rules} again, with 'folklore approve ID'"));
+            reasons.push(format!("a moderator has yet to approve {rules} again, with 'folklore approve ID'"));
         }
         reasons
     }

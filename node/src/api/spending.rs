@@ -84,7 +84,7 @@ pub(crate) fn dollar_text(amount: f64) -> String {
 
 /// Tells the operator which prices to set.
 pub(crate) fn missing_prices_text(missing_prices: &[String]) -> String {
-    format!("Set {} in the home's folklore.toml, and restart the daemon.", missing_prices.join(", "))
+    format!("Set {} in the data directory's folklore.toml, and restart the daemon.", missing_prices.join(", "))
 }
 
 /// Like [`dollar_text`], with a sign.

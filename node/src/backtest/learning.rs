@@ -89,7 +89,7 @@ impl Learned {
     pub(super) fn shortcomings(&self) -> Vec<String> {
         let mut found = Vec::new();
         if let Some(reason) = self.writer.failures.first() {
-            found.push(format!("{} of the writer failed ({reason})", count(self.writer.failures.len(), "job")));
+            found.push(format!("{} of the learning model failed ({reason})", count(self.writer.failures.len(), "job")));
         }
         let withheld: Vec<_> = self.rules.iter().filter_map(|rule| rule.withheld.as_ref()).collect();
         if let Some(reason) = withheld.first() {
@@ -189,10 +189,12 @@ async fn await_jobs(client: &Client, planned: usize, observer: &mut dyn Observer
         }
         if let Some(error) = queue.error {
             if failing_since.is_none() {
-                observer.warn(&format!("the writer has to wait: {error}"));
+                observer.warn(&format!("the learning model has to wait: {error}"));
             }
             if failing_since.get_or_insert_with(Instant::now).elapsed() > timing::interval(MAX_OUTAGE) {
-                return Err(ApiError::failed(format!("the writer cannot go on: {error}. The same command resumes")));
+                return Err(ApiError::failed(format!(
+                    "the learning model cannot go on: {error}. The same command resumes"
+                )));
             }
         }
         sleep(POLL_INTERVAL).await;

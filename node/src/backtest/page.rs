@@ -106,7 +106,7 @@ fn pooling(pooling: &Pooling, plot: &str) -> String {
 
 fn rules(report: &Report, writer: &Writer) -> String {
     let mut html = format!(
-        "<h2>{}</h2>\n<p class=\"muted\">The writer, {}, used {} tokens in {}.</p>",
+        "<h2>{}</h2>\n<p class=\"muted\">The learning model, {}, used {} tokens in {}.</p>",
         count(report.rules.len(), "rule"),
         escaped(&writer.model),
         grouped(writer.tokens),

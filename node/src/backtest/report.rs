@@ -183,7 +183,7 @@ impl Report {
     pub fn describe_use(&self, rule: &Rule) -> String {
         match &rule.withheld {
             Some(reason) => format!("withheld, because {reason}"),
-            None => format!("given to {}", count(self.cases_given(rule), "test case")),
+            None => format!("added to the prompts of {}", count(self.cases_given(rule), "test case")),
         }
     }
 }
@@ -194,7 +194,7 @@ fn about_rules(learned: &Learned, arms: &[ArmResult]) -> Option<String> {
     if !shortcomings.is_empty() {
         Some(format!("Memory was incomplete: {}.", shortcomings.join(", and ")))
     } else if learned.rules.is_empty() {
-        Some("The writer found no rule in the older cases.".to_owned())
+        Some("The learning model found no rule in the older cases.".to_owned())
     } else if arms.iter().all(|arm| arm.cases_with_rules == 0) {
         Some("The site gave its rules to none of the test cases.".to_owned())
     } else {
@@ -209,9 +209,9 @@ fn about_precedents(Study { forecast, .. }: &Study) -> Option<String> {
         "A site checks that again as it gets more cases, such as the test cases, and may then give them";
     let fields = Vec::from_iter(forecast.stopped.iter().map(String::as_str).filter(|field| !field.is_empty()));
     if !fields.is_empty() {
-        Some(format!("Precedents have stopped for {}, {REASON}. {LATER}.", fields.join(", ")))
+        Some(format!("Precedents are disabled for {}, {REASON}. {LATER}.", fields.join(", ")))
     } else if !forecast.stopped.is_empty() {
-        Some(format!("Precedents have stopped, {REASON}. {LATER}."))
+        Some(format!("Precedents are disabled, {REASON}. {LATER}."))
     } else if !forecast.has_precedents() {
         Some(
             "No test case has a precedent: none shares telling words with an older case whose answer is a label."
@@ -225,7 +225,9 @@ fn about_precedents(Study { forecast, .. }: &Study) -> Option<String> {
 fn describe_precedents(Forecast { cases, stopped, .. }: &Forecast) -> String {
     let served = cases.iter().filter(|case| !case.precedents.is_empty()).count();
     if served == 0 && !stopped.is_empty() {
-        return "Precedents were too weak to be given, so each case counts as answered by the commonest answer.".into();
+        return "Precedents were too weak to be added to prompts, so each case counts as answered by the commonest \
+             answer."
+            .into();
     }
     let mut text = format!("Precedents were found for {served} of {}", count(cases.len(), "test case"));
     if let Some(mean) = cases.iter().map(|case| case.tokens).sum::<u64>().checked_div(served as u64) {

@@ -34,7 +34,7 @@ pub(super) struct BackupArgs {
     /// The file to write, or - for stdout. It contains the node's private key
     #[arg(required_unless_present = "list")]
     file: Option<PathBuf>,
-    /// List the kinds of file in a home, with what a backup holds and what erases or expires them
+    /// List the kinds of file in a data directory, with what a backup holds and what erases or expires them
     #[arg(long, conflicts_with = "file")]
     list: bool,
 }
@@ -43,7 +43,7 @@ pub(super) struct BackupArgs {
 pub(super) struct RestoreArgs {
     /// A file that 'folklore backup' wrote, or - for stdin
     file: PathBuf,
-    /// Replace an existing home; its contents are moved to a subdirectory
+    /// Replace an existing data directory; its contents are moved to a subdirectory
     #[arg(long)]
     force: bool,
 }
@@ -131,7 +131,10 @@ fn describe(restored: &Restored) -> String {
         lines.push("check and then delete that folder: an erasure fails for as long as it may keep the text".into());
     }
     if restored.erased_runs > 0 {
-        lines.push(format!("left out {} that the replaced home had erased", count(restored.erased_runs, "run")));
+        lines.push(format!(
+            "left out {} that the replaced data directory had erased",
+            count(restored.erased_runs, "run")
+        ));
     }
     if restored.has_due_erasures {
         lines.push("the daemon repeats the erasures since the backup at its next start, before it serves".into());
@@ -144,10 +147,13 @@ fn describe(restored: &Restored) -> String {
     }
     let Revocations { revocations_kept, revoked_tokens, kept_secrets } = &restored.revocations;
     if !revoked_tokens.is_empty() {
-        lines.push(format!("left out the tokens that the replaced home no longer had: {}", revoked_tokens.join(", ")));
+        lines.push(format!(
+            "left out the tokens that the replaced data directory no longer had: {}",
+            revoked_tokens.join(", ")
+        ));
     }
     if !kept_secrets.is_empty() {
-        lines.push(format!("kept the replaced home's newer secrets: {}", kept_secrets.join(", ")));
+        lines.push(format!("kept the replaced data directory's newer secrets: {}", kept_secrets.join(", ")));
     }
     if !revocations_kept {
         lines.push("tokens revoked since the backup may be valid again: check 'folklore token list'".into());

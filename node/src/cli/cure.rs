@@ -113,7 +113,7 @@ fn is_unknown(cure: &Cure) -> bool {
 
 fn line(cure: &Cure) -> ApiResult<&str> {
     cure.agents_md.as_deref().ok_or_else(|| match &cure.held {
-        Some(id) => ApiError::refused(format!("its lesson {id} is held as dangerous: see 'folklore review'")),
+        Some(id) => ApiError::refused(format!("its lesson {id} is pending review as dangerous: see 'folklore review'")),
         None => ApiError::not_found(
             "no lesson is known for this error: run 'folklore scan', or 'folklore teach' one. In a checkout, \
              words find only that project's errors; for others, give the whole error line or a lesson id",
@@ -141,7 +141,8 @@ fn hints(cure: &Cure, others: &[Cure]) -> String {
         text += &format!("\nTo tell agents in AGENTS.md instead: folklore cure {id} --agents-md, or --write");
     }
     if let Some(id) = &cure.held {
-        text += &format!("\nLesson {id} was left out, because it is held as dangerous: see 'folklore review'.");
+        text +=
+            &format!("\nLesson {id} was left out, because it is pending review as dangerous: see 'folklore review'.");
     }
     if !others.is_empty() {
         let rows = table(others.iter().map(|other| vec![format!("{}x", other.count), other.error.clone()]));

@@ -147,8 +147,10 @@ async fn look_at_daemon(home: &Home, request: DoctorRequest, bar: Option<&Progre
             checks.extend(remote);
         }
         Err(error) => {
-            let detail =
-                format!("a process has locked the home but is not responding (is it starting or stopping?): {error}");
+            let detail = format!(
+                "a process has locked the data directory but is not responding (is it starting or stopping?): \
+                     {error}"
+            );
             checks.push(Check::new("daemon", false, detail));
         }
     }
@@ -180,10 +182,19 @@ fn describe_repair(path: &Path, repair: &Repair) -> Check {
     Check::new("repair", !matches!(repair, Repair::Failed(_)), format!("{}: {done}", path.display()))
 }
 
+/// What the text output calls a check. Scripts read the names in `--json`, so those keep older terms.
+fn label(name: &str) -> &str {
+    match name {
+        "home" => "data dir",
+        "screening" | "verdicts" => "safety checks",
+        _ => name,
+    }
+}
+
 fn text(response: &DoctorResponse) -> String {
     let row = |check: &Check| {
         let state = if check.ok { "ok" } else { "TROUBLE" };
-        vec![state.to_owned(), check.name.clone(), check.detail.clone()]
+        vec![state.to_owned(), label(&check.name).to_owned(), check.detail.clone()]
     };
     table(response.checks.iter().map(row))
 }

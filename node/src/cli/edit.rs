@@ -112,7 +112,9 @@ fn shown(EditedLesson { taught, removed, left }: &EditedLesson) -> String {
     let first = if !removed.is_empty() {
         format!("edited: it is now {new}")
     } else if taught.held.is_some() {
-        format!("waiting: the new wording is {new}")
+        format!("pending review: the new wording is {new}")
+    } else if taught.taught.new {
+        format!("stored: the new wording is {new}")
     } else {
         format!("unchanged: {new}")
     };

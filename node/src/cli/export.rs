@@ -62,7 +62,7 @@ pub(super) struct ExportArgs {
     /// With --format examples, only those that have exactly this answer
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
     answer: Option<String>,
-    /// With --format skill, write the Markdown lessons in this folder as one skill. Needs no home
+    /// With --format skill, write the Markdown lessons in this folder as one skill. Needs no data directory
     #[arg(long, value_name = "DIR", conflicts_with_all = ["bank", "kind", "project", "agent"])]
     from: Option<PathBuf>,
 }

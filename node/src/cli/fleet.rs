@@ -68,16 +68,17 @@ pub(super) enum FleetCommand {
 pub(super) struct InitArgs {
     #[command(flatten)]
     site: SiteArgs,
-    /// Withhold lessons that models wrote from some graded runs, to find out which of them work [default: off]
+    /// Run A/B tests: leave lessons that models wrote out of some graded runs, to find out which of them work [default:
+    /// off]
     #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     trials: Option<bool>,
-    /// Whether the fleet's runs may hold customers' data. Besides secrets, lessons lose every uncommon word of a
-    /// customer's with 'yes', what identifies a customer with 'identifiers', and nothing with 'no' [default:
+    /// Whether the fleet's runs may hold customers' data. Secrets are always removed from lessons. 'identifiers' also
+    /// removes what identifies a customer, and 'yes' every uncommon word that came from a customer [default:
     /// identifiers, for a new bank]
     #[arg(long, value_name = "yes|identifiers|no", value_parser = CustomerDataRule::parse)]
     customer_data: Option<CustomerDataRule>,
-    /// Keep the tasks and right answers of graded runs, and give agents the nearest. Needs --customer-data no
-    /// [default: off]
+    /// Keep the tasks and right answers of graded runs, and add the most similar ones to prompts. Needs --customer-data
+    /// no [default: off]
     #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     examples: Option<bool>,
     /// Name of the fleet's bank [default: this site's fleet, or else 'fleet']
@@ -90,12 +91,12 @@ impl InitArgs {
     fn ask(&mut self, context: &mut Context) -> ApiResult<()> {
         self.site.ask_for_models(context)?;
         self.site.ask_for_address(context)?;
-        let trials = "Turn trials on? Some graded runs then go without a lesson, to find the lessons that do harm.";
+        let trials = "Turn A/B tests on? Some graded runs then go without a lesson, to find the lessons that do harm.";
         if self.trials.is_none() && prompt::confirm(context, trials)? {
             self.trials = Some(true);
         }
-        let no_data = "Lessons lose customers' names, ids and contact details, and keep other words, even a diagnosis. \
-            Are your runs free of customers' data? Lessons then lose only secrets.";
+        let no_data = "Customers' names, ids and contact details are removed from lessons, but other words stay, even \
+            a diagnosis. Are your runs free of customers' data? If so, only secrets are removed.";
         if self.customer_data.is_none() && prompt::confirm(context, no_data)? {
             self.customer_data = Some(CustomerDataRule::SecretsOnly);
         }

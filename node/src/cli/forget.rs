@@ -12,7 +12,8 @@ use crate::{
 pub(super) struct ForgetArgs {
     /// Lesson id or prefix
     id: String,
-    /// Also withdraw it, and have every member erase it with its copies and earlier wordings. Later wordings are erased or named. Only for its author, the bank's owner or a curator
+    /// Also withdraw it, and have every member erase it with its copies and earlier wordings. Later wordings are erased
+    /// too, or listed in the output. Only for its author, the bank's owner or a moderator
     #[arg(long)]
     everywhere: bool,
 }
@@ -55,7 +56,7 @@ fn bank_lines(erasure: &BankErasure) -> Vec<String> {
         None => "this node's teaching is withdrawn, but the members keep the text for now".into(),
     };
     let lists = [
-        ("it is erased once these authors withdraw it, or a curator forgets it everywhere", &erasure.taught_by),
+        ("it is erased once these authors withdraw it, or a moderator forgets it everywhere", &erasure.taught_by),
         ("these members run an unsupported release, and may keep it until they are upgraded", &erasure.cannot_erase),
         ("these members have not connected to this node, so their release is unknown", &erasure.unknown_version),
         ("these former members keep what they have read", &erasure.former_members),

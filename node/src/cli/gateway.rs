@@ -115,7 +115,7 @@ async fn serve(args: GatewayArgs, context: &mut Context) -> ApiResult<()> {
     let (upstream, home, mut remote) = (Upstream::new(&upstream_url)?, context.data()?, context.remote()?);
     if args.induce && remote.is_some() {
         return Err(ApiError::bad_request(
-            "--induce needs the daemon of a local home: without it, set [induction] on the daemon at --url",
+            "--induce needs the daemon of a local data directory: without it, set [induction] on the daemon at --url",
         ));
     }
     let token_file = args.token_file.as_deref().map(TokenFile::open).transpose();

@@ -1,19 +1,24 @@
-//! The layout of `folklore --help`. Man pages and completions keep the flat list of subcommands.
+//! The layout of `folklore --help` and `folklore help --all`. Man pages and completions keep the flat list of
+//! subcommands.
 
 mod examples;
 #[cfg(test)]
 mod tests;
 
-use clap::{Command, builder::StyledStr};
+use clap::{
+    Command,
+    builder::StyledStr,
+    error::{ContextKind, ContextValue},
+};
 
 pub(super) use self::examples::with_examples;
 use super::words::{indent, table};
 
 /// Headings and their subcommands. One that is missing here is listed under the last heading.
 const GROUPS: [(&str, &str); 8] = [
-    ("Run a fleet", "fleet gateway mistakes backtest rename-agent"),
+    ("Run a fleet", "fleet gateway learn mistakes backtest rename-agent"),
     ("Everyday commands", "install scan teach list edit remove why team ui status"),
-    ("Tend lessons", "show recall tidy cure pin project review approve rate endorse dispute withdraw forget stats"),
+    ("Manage lessons", "show recall tidy cure pin project review approve rate endorse dispute withdraw forget stats"),
     ("Import and export", "import formats induce jobs export backup restore"),
     ("Share", "bank share sync peers bundle token key"),
     ("Run the daemon", "up down service config doctor init uninstall"),
@@ -21,33 +26,47 @@ const GROUPS: [(&str, &str); 8] = [
     ("Other", "demo eval completions man"),
 ];
 
-const INTRODUCTION: &str = "\
-At each site, a model reads your agents' runs and writes short lessons, with
-which later runs at every site take fewer turns. That needs no grader and no
-central server. Sites learn while cut off, and sync when the link heals.
+/// What `folklore --help` says below the usage. The whole help must fit a terminal of 80 columns and 30 lines.
+const OVERVIEW: &str = "\
+Folklore learns from your agents' runs, and shares the results between sites.
+Lessons are notes that it adds to later prompts. Routines are small functions
+that an agent calls through the script tool, to finish a task in fewer turns.
 
-Start here, to watch that with scripted agents:
-  folklore demo                 # three sites and a cut link; needs no API key
+Get started:
+  demo     Watch scripted agents learn at three sites; needs no API key
+  fleet    Set up the first site ('fleet init') or another ('fleet join')
+  gateway  Serve a base URL for your agents, to record runs and add lessons
+  install  Connect a coding agent, such as Claude Code or Codex
 
-Start here, with your own agents at one or more sites:
-  folklore fleet init           # at the first site; prints a ticket
-  folklore fleet join TICKET    # at another site
-  folklore gateway              # at each site; your agents' base URL
-  folklore why                  # the last run's lessons, turns and tokens
-  folklore stats                # what memory saves, and what it costs
+Manage lessons:
+  list     List lessons and routines, newest first
+  teach    Write a lesson yourself
+  learn    Learn from the queued runs now ('learn --now')
+  review   List the lessons that are pending review
+  remove   Remove a lesson, so that agents no longer get it
 
-If you know the right answers, grades add rules and precedents, which count
-the answers of similar cases:
-  folklore backtest cases.csv   # measure that on your past cases
-  folklore end RUN --outcome failure --expected ANSWER    # grade a run
+See the results:
+  why      Explain which lessons a run got, and what was learned from it
+  stats    Show what memory saves, and what it costs
+  ui       Open the dashboard
+  doctor   Run health checks
 
-Start here, with a coding agent:
-  folklore install claude-code
-  folklore teach \"Use pnpm, not npm.\"
-  folklore list";
+'folklore help COMMAND' explains a command.
+'folklore help --all' lists all commands, the global options and exit codes.";
 
-/// Replaces the flat list of subcommands in the help of `command` with groups, and adds the examples.
-pub(super) fn grouped(command: Command) -> Command {
+/// Replaces the help of `command` with the overview, and adds the examples to its subcommands.
+pub(super) fn brief(command: Command) -> Command {
+    with_examples(command).help_template(format!("{{about}}\n{{usage-heading}} {{usage}}\n\n{OVERVIEW}"))
+}
+
+/// Whether `error` came from `help --all`. clap's own `help` subcommand takes no flags, and reads `--all` as the name
+/// of a command. Replacing that subcommand would also remove `folklore bank help` and the like.
+pub(super) fn asks_for_all(error: &clap::Error) -> bool {
+    matches!(error.get(ContextKind::InvalidSubcommand), Some(ContextValue::String(name)) if name == "--all")
+}
+
+/// The text of `folklore help --all`: every subcommand in its group, the global options and the exit codes.
+pub(super) fn all(command: Command) -> String {
     let visible: Vec<_> = command.get_subcommands().filter(|it| !it.is_hide_set()).collect();
     let place = |name: &str| {
         let in_group =
@@ -66,9 +85,10 @@ pub(super) fn grouped(command: Command) -> Command {
         }
         listing += &format!("{}\n", indent(line, "  "));
     }
-    with_examples(command).help_template(format!(
-        "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{INTRODUCTION}\n{listing}\n\
+    let template = format!(
+        "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n{listing}\n\
          'folklore help COMMAND' explains a command.\n\n\
          Global options:\n{{options}}{{after-help}}"
-    ))
+    );
+    command.help_template(template).render_help().to_string()
 }

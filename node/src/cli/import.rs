@@ -57,11 +57,11 @@ pub(super) struct ImportArgs {
     induce: String,
     #[command(flatten)]
     model: ModelArgs,
-    /// Maximum model calls for this import; further jobs are held (see 'folklore jobs'). With 1000 or more, a
+    /// Maximum model calls for this import; further jobs are paused (see 'folklore jobs'). With 1000 or more, a
     /// self-hosted server gets up to 16 calls at once [default: the hourly budget]
     #[arg(long, value_name = "N")]
     max_calls: Option<u64>,
-    /// Maximum model tokens, input and output combined; further jobs are held
+    /// Maximum model tokens, input and output combined; further jobs are paused
     #[arg(long, value_name = "N")]
     max_tokens: Option<u64>,
     /// Report the expected results and token usage without writing anything or calling a model
@@ -515,7 +515,7 @@ fn asked(done: &ImportResponse) -> Vec<String> {
     if let Some(ImportBound { calls, tokens }) = done.bound {
         let named = [(calls, "call"), (tokens, "token")];
         let named: Vec<String> = named.iter().filter_map(|(most, what)| Some(count((*most)?, what))).collect();
-        lines.push(format!("  budget: at most {}; further jobs are held (see 'folklore jobs')", named.join(" and ")));
+        lines.push(format!("  budget: at most {}; further jobs are paused (see 'folklore jobs')", named.join(" and ")));
     }
     if let Some(dry) = &done.dry_run {
         if dry.uncompared > 0 {
@@ -578,7 +578,7 @@ mod tests {
         assert_eq!(
             summary(&done),
             "1 file: 3 runs, 0 lessons, 0 duplicates, 0 skipped\n  4 jobs for the model, about 4000 tokens of \
-             prompts, excluding output\n  budget: at most 1 call and 50000 tokens; further jobs are held (see \
+             prompts, excluding output\n  budget: at most 1 call and 50000 tokens; further jobs are paused (see \
              'folklore jobs')\n  nothing was written and no model was called\n\nThe first prompt. It would go to \
              openai:m at http://127.0.0.1:1. About 900 tokens.\n\nthe rules\n\nRUN 1"
         );

@@ -55,7 +55,7 @@ pub(super) struct InduceArgs {
     /// Run ids from 'folklore attempts', or one task to select all its runs
     #[arg(required = true, value_name = "RUN")]
     runs: Vec<String>,
-    /// Kind of induction to perform
+    /// What to learn from the runs
     #[arg(long, value_name = "WHAT", default_value = "lessons")]
     ask: Ask,
     /// 'extractive', 'agent' (print the prompt for your own model), 'openai', 'gemini', 'anthropic', 'claude-code',

@@ -21,7 +21,7 @@ pub(super) struct InitArgs {
     /// Join the bank of this ticket when the daemon runs
     #[arg(long, value_name = "TICKET")]
     join: Option<String>,
-    /// Name of the bank that the new home owns
+    /// Name of the bank that the new node owns
     #[arg(long, value_name = "NAME", default_value = DEFAULT_BANK)]
     name: String,
 }
@@ -103,7 +103,7 @@ async fn join(home: &Home, tickets: &Tickets, context: &mut Context) -> ApiResul
 }
 
 fn text(made: &Made) -> String {
-    let what = if made.new { "made a home in" } else { "there is a home already in" };
+    let what = if made.new { "made a data directory in" } else { "there is a data directory already in" };
     let named = |bank: &Named| format!("{} ({})", bank.name, bank.id);
     let rows = fields(&[
         ("node", &made.node),

@@ -56,10 +56,10 @@ pub(super) struct InstallArgs {
     /// Do not scan existing transcripts or offer to learn from them
     #[arg(long, conflicts_with = "import")]
     no_import: bool,
-    /// Have the client reflect on each finished conversation, on your login: about one model call for each
+    /// Have the client learn from each finished conversation, on your login: about one model call for each
     #[arg(long)]
     reflect: bool,
-    /// Do not offer reflection
+    /// Do not offer to learn from finished conversations
     #[arg(long, conflicts_with = "reflect")]
     no_reflect: bool,
     /// Write hooks to commit for cloud agents and CI jobs. They act only where 'team join --ci' has run
@@ -141,7 +141,7 @@ pub(super) async fn install(args: InstallArgs, context: &mut Context) -> ApiResu
     if args.ci {
         return sandbox::write_hooks(target, context);
     }
-    let data = locate("the home", std::path::absolute(context.data()?))?;
+    let data = locate("the data directory", std::path::absolute(context.data()?))?;
     let program = locate("this program", program_path())?;
     let remote = context.remote()?;
     if remote.is_some() && args.import {
@@ -171,7 +171,7 @@ pub(super) async fn install(args: InstallArgs, context: &mut Context) -> ApiResu
     }
     // The import may start the daemon, which must find the setting.
     installed.reflection = reflection::offer(&args, context).map_err(|error| {
-        ApiError::new(error.code, format!("the hooks are installed, but reflection is off: {error}"))
+        ApiError::new(error.code, format!("the hooks are installed, but learning from conversations is off: {error}"))
     })?;
     installed.transcripts = import::offer(&args, &installed.sharing, context).await.map_err(|error| {
         ApiError::new(error.code, format!("the hooks are installed, but importing transcripts failed: {error}"))
@@ -193,7 +193,7 @@ pub(super) async fn install(args: InstallArgs, context: &mut Context) -> ApiResu
 /// Installs a client's hooks and MCP server for the user and the local home, without a bank.
 pub(super) fn connect(client: Agent, context: &Context) -> ApiResult<()> {
     let (data, program) =
-        (locate("the home", std::path::absolute(context.data()?))?, locate("this program", program_path())?);
+        (locate("the data directory", std::path::absolute(context.data()?))?, locate("this program", program_path())?);
     let (hook, server) =
         (HookCommand::new(client, &program, &data, None, None)?, McpCommand::new(&program, &data, None, None)?);
     let target = Target { client, project: false, no_mcp: false, dry_run: false };

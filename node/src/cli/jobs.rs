@@ -1,4 +1,4 @@
-//! `folklore jobs`: manage the induction job queue.
+//! `folklore jobs` and `folklore learn`: manage the queue of the learning model.
 
 use clap::{Args, Subcommand};
 
@@ -6,7 +6,7 @@ use super::{
     Context,
     words::{count, table},
 };
-use crate::api::{ApiResult, JobRequest, JobResponse, JobState, JobSubject, JobView, JobsResponse};
+use crate::api::{ApiResult, HELD_TASKS, JobRequest, JobResponse, JobState, JobSubject, JobView, JobsResponse};
 
 #[derive(Debug, Args)]
 pub(super) struct JobsArgs {
@@ -14,11 +14,18 @@ pub(super) struct JobsArgs {
     command: Option<JobsCommand>,
 }
 
+#[derive(Debug, Args)]
+pub(super) struct LearnArgs {
+    /// Do not wait for further runs to fill a batch
+    #[arg(long, required = true)]
+    now: bool,
+}
+
 #[derive(Debug, Subcommand)]
 enum JobsCommand {
-    /// List waiting, running, held and failed jobs
+    /// List queued, running, paused and failed jobs
     List,
-    /// Requeue failed jobs, release held jobs from their import's budget, and retry waiting jobs now
+    /// Queue failed jobs again, resume jobs that their import's budget has paused, and try queued jobs now
     Retry(JobArgs),
     /// Remove jobs from the queue, keeping their runs
     Drop(JobArgs),
@@ -26,8 +33,8 @@ enum JobsCommand {
 
 #[derive(Debug, Args)]
 struct JobArgs {
-    /// The job's id or its first 8 digits; 'all' for every job that failed or is held. Retrying 'attempts' has the
-    /// writer read the graded runs that wait for further attempts or failures
+    /// The job's id or its first 8 digits; 'all' for every job that failed or is paused. 'jobs retry attempts' is the
+    /// same as 'folklore learn --now'
     #[arg(value_name = "ID")]
     id: String,
 }
@@ -35,19 +42,22 @@ struct JobArgs {
 pub(super) async fn run(args: JobsArgs, context: &mut Context) -> ApiResult<u8> {
     let (route, id, effect) = match args.command.unwrap_or(JobsCommand::List) {
         JobsCommand::List => return context.get("jobs", text).await,
-        JobsCommand::Retry(JobArgs { id }) => ("jobs/retry", id, "waits again"),
+        JobsCommand::Retry(JobArgs { id }) if id == HELD_TASKS => return learn_now(context).await,
+        JobsCommand::Retry(JobArgs { id }) => ("jobs/retry", id, "is queued again"),
         JobsCommand::Drop(JobArgs { id }) => ("jobs/drop", id, "is dropped"),
     };
-    let is_for_tasks = id == crate::api::HELD_TASKS;
-    let text = |response: &JobResponse| {
-        if is_for_tasks { "no task waits for further attempts now".to_owned() } else { changed(response, effect) }
-    };
-    context.post(route, &JobRequest { id }, text).await
+    context.post(route, &JobRequest { id }, |response| changed(response, effect)).await
+}
+
+/// Hands the runs that are queued for a batch to the learning model.
+pub(super) async fn learn_now(context: &mut Context) -> ApiResult<u8> {
+    let text = |_: &JobResponse| "any queued runs go to the learning model now: see 'folklore jobs'".to_owned();
+    context.post("jobs/retry", &JobRequest { id: HELD_TASKS.to_owned() }, text).await
 }
 
 fn changed(response: &JobResponse, effect: &str) -> String {
     if response.jobs.is_empty() {
-        return "no job has failed or is held".to_owned();
+        return "no job has failed or is paused".to_owned();
     }
     response.jobs.iter().map(|id| format!("{id} {effect}")).collect::<Vec<_>>().join("\n")
 }
@@ -59,20 +69,20 @@ fn text(response: &JobsResponse) -> String {
     parts.extend(response.error.as_ref().map(|error| format!("{error}{again}")));
     parts.extend(load.describe_drops().map(|drops| format!("routine jobs: {drops}")));
     parts.extend(load.describe_overflow().map(|overflow| format!("corrections: {overflow}")));
-    parts.extend(load.describe_held().map(|held| format!("held tasks: {held}")));
+    parts.extend(load.describe_held().map(|held| format!("queued runs: {held}")));
     parts.extend(load.describe_replies().map(|held| format!("users' replies: {held}")));
-    parts.extend(load.describe_screening().map(|pause| format!("screening is {pause}")));
+    parts.extend(load.describe_screening().map(|pause| format!("safety checks are {pause}")));
     parts.extend(load.describe_verdicts());
     parts.extend(load.small_context.clone());
     if let Some(lessons) = waiting_lessons {
-        parts.push(format!("{} kept back for a person's decision: see 'folklore review'", count(*lessons, "lesson")));
+        parts.push(format!("{} pending review: see 'folklore review'", count(*lessons, "lesson")));
     }
     let row = |job: &JobView| {
         let state = match job.state {
-            JobState::Waiting => "waiting",
+            JobState::Waiting => "queued",
             JobState::Running => "running",
             JobState::Failed => "failed",
-            JobState::Held => "held",
+            JobState::Held => "paused",
         };
         vec![
             job.id.clone(),

@@ -14,8 +14,8 @@ use crate::{
 pub(super) enum KeyCommand {
     /// Replace the key, and with it the node id, keeping all banks, roles and lessons. The daemon must be stopped
     Rotate,
-    /// Give a copied home a new identity, keeping its lessons. The original keeps its key and roles, including the
-    /// ownership of banks. The daemon must be stopped
+    /// Give a copied data directory a new identity, keeping its lessons. The original keeps its key and roles,
+    /// including the ownership of banks. The daemon must be stopped
     Reset,
 }
 
@@ -35,7 +35,9 @@ pub(super) fn run(command: KeyCommand, context: &mut Context) -> ApiResult<u8> {
     let advice = match command {
         KeyCommand::Rotate => {
             rotation::rotate(&home, &lock)?;
-            "Start the daemon so that peers retire the old key. Back up the home, and reissue unused tickets.".into()
+            "Start the daemon so that peers retire the old key. Back up the data directory, and reissue unused \
+             tickets."
+                .into()
         }
         KeyCommand::Reset => format!(
             "Start the daemon and run 'folklore doctor': a closed bank may need a new ticket.\n\

@@ -49,7 +49,7 @@ pub(super) struct ListArgs {
     /// Only lessons from before this UTC day or period
     #[arg(long, value_name = "WHEN", value_parser = time)]
     before: Option<TimeMs>,
-    /// Only lessons that wait for 'folklore approve'
+    /// Only lessons that are pending review, until 'folklore approve' releases them
     #[arg(long)]
     held: bool,
     /// Only routines
@@ -184,8 +184,9 @@ fn text(page: &LessonPage, query: &LessonQuery) -> String {
         (true, 0) => "no lessons yet: teach one with 'folklore teach \"TEXT\"'".to_owned(),
         (true, total) => format!("no {noun}s on this page ({total} in all)"),
         (false, total) => {
-            let header =
-                ["ID", "DATE", "PROJECT", "AGENT", "AUTHOR", "GIVEN", &noun.to_uppercase()].map(str::to_owned).to_vec();
+            let header = ["ID", "DATE", "PROJECT", "AGENT", "AUTHOR", "PROMPTS", &noun.to_uppercase()]
+                .map(str::to_owned)
+                .to_vec();
             let has_agents = page.lessons.iter().any(|lesson| lesson.agent_name.is_some());
             let rows = table([header].into_iter().chain(page.lessons.iter().map(row)).map(|mut cells| {
                 // The uses of an example are not counted.
@@ -208,10 +209,10 @@ fn text(page: &LessonPage, query: &LessonQuery) -> String {
 fn row(lesson: &ListedLesson) -> Vec<String> {
     let LessonSummary { id, title, state, .. } = &lesson.summary;
     let marks = [
-        lesson.held.as_ref().map(|_| "[held] ".to_owned()),
+        lesson.held.as_ref().map(|_| "[pending review] ".to_owned()),
         lesson.call_name.as_ref().map(|_| "[routine] ".to_owned()),
-        lesson.suspended.then(|| "[suspended] ".to_owned()),
-        lesson.stopped.then(|| "[stopped] ".to_owned()),
+        lesson.suspended.then(|| "[disabled] ".to_owned()),
+        lesson.stopped.then(|| "[disabled] ".to_owned()),
         lesson.conflict.as_ref().map(|_| "[conflict] ".to_owned()),
         lesson.personal.then(|| "[personal] ".to_owned()),
         lesson.replaced_by.as_ref().map(|_| "[replaced] ".to_owned()),

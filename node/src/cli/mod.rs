@@ -130,7 +130,7 @@ struct Cli {
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Global options")]
 struct Global {
-    /// The node's home directory [default: $XDG_DATA_HOME/folklore or ~/.local/share/folklore]
+    /// The data directory [default: $XDG_DATA_HOME/folklore or ~/.local/share/folklore]
     #[arg(long, global = true, env = "FOLKLORE_DATA", value_name = "DIR")]
     data: Option<PathBuf>,
     #[command(flatten)]
@@ -148,9 +148,9 @@ struct Global {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Create a home directory for a node
+    /// Create a node's data directory
     Init(init::InitArgs),
-    /// Run the daemon, creating its home if there is none
+    /// Run the daemon, creating its data directory if there is none
     Up(Box<up::UpArgs>),
     /// Stop the daemon
     Down,
@@ -211,14 +211,19 @@ enum Command {
     Mcp(mcp::McpArgs),
     /// Proxy a model API: record runs, add lessons to prompts, and take grades
     Gateway(Box<gateway::GatewayArgs>),
-    /// List proposed changes, and lessons that are dangerous or disputed
+    /// List what is pending review: proposals, and dangerous or disputed lessons
     Review(review::ReviewArgs),
-    /// Accept a proposed change, or release a lesson that is held as dangerous
+    /// Accept a proposed change, or release a lesson that is pending review
     Approve(review::ApproveArgs),
     /// Learn from tables of past cases, or from files of finished runs
     Import(import::ImportArgs),
     /// Extract lessons from stored runs with the extractor or a model
     Induce(induce::InduceArgs),
+    /// Learn from the queued runs now, with --now
+    ///
+    /// The learning model reads runs in batches, to see what they have in common, so a run can stay queued for up to 3
+    /// days. This command hands all queued runs to the model, and returns before the model has answered.
+    Learn(jobs::LearnArgs),
     /// List, retry or drop queued model jobs
     Jobs(jobs::JobsArgs),
     /// List local and remote runs of a task
@@ -231,9 +236,11 @@ enum Command {
     Edit(edit::EditArgs),
     /// Remove lessons, so that agents no longer get them
     ///
-    /// Unlike 'withdraw', any member may use it. Your own lesson is withdrawn for everyone, as is any lesson in a bank
-    /// that you own or curate, and members keep its text. Any other lesson is erased from this machine only, as by
-    /// 'forget'.
+    /// This is the usual way to take a lesson away, and any member may use it. If you are its only author, or if you
+    /// own or moderate its bank, the lesson is withdrawn for all members, and its text stays on their disks. Otherwise
+    /// its text is erased from this machine, and the other members' agents still get it.
+    ///
+    /// 'withdraw', 'forget' and 'dispute' are for special cases.
     Remove(remove::RemoveArgs),
     /// Find lessons for a task or an error
     Recall(recall::RecallArgs),
@@ -253,7 +260,7 @@ enum Command {
     Endorse(review::LessonArgs),
     /// Mark a lesson as wrong
     Dispute(review::DisputeArgs),
-    /// Retract a lesson for all members, as its author or a curator
+    /// Retract a lesson for all members, as its author or a moderator
     Withdraw(rate::WithdrawArgs),
     /// Erase the text of a lesson from this node
     Forget(forget::ForgetArgs),
@@ -265,7 +272,7 @@ enum Command {
     /// Create, list and revoke tokens for the HTTP API
     #[command(subcommand)]
     Token(token::TokenCommand),
-    /// Rotate this node's key, or give a copied home its own
+    /// Rotate this node's key, or give a copied data directory its own
     #[command(subcommand)]
     Key(key::KeyCommand),
     /// List known peers, or forget one
@@ -277,13 +284,13 @@ enum Command {
     /// Carry a bank between sites that have no link
     #[command(subcommand)]
     Bundle(bundle::BundleCommand),
-    /// Write the whole home to a file, whether or not the daemon runs
+    /// Write the whole data directory to a file, whether or not the daemon runs
     Backup(backup::BackupArgs),
-    /// Recreate a whole home from a backup
+    /// Recreate a whole data directory from a backup
     ///
     /// To go back to earlier rules, use 'folklore edit --restore' or 'folklore project --restore'.
     Restore(backup::RestoreArgs),
-    /// Explain which lessons and precedents a run was given, and what it taught
+    /// Explain which lessons and precedents were in a run's prompt, and what it taught
     Why(why::WhyArgs),
     /// Run health checks
     Doctor(doctor::DoctorArgs),
@@ -474,10 +481,14 @@ fn run(args: impl IntoIterator<Item = OsString>, launch: up::BoxedLaunch, contex
     let matches = hook::try_parse(&args).map_or_else(|| Cli::command().try_get_matches_from(&args), Ok);
     let (cli, matches) = match matches.and_then(|matches| Ok((Cli::from_arg_matches(&matches)?, matches))) {
         Ok(parsed) => parsed,
+        Err(error) if help::asks_for_all(&error) => {
+            context.out.text(&help::all(Cli::command()));
+            return 0;
+        }
         Err(error) => {
             // Laying out the help would slow down every hook call.
-            let grouped = help::grouped(Cli::command()).try_get_matches_from(&args).err();
-            return usage(&grouped.unwrap_or(error), &args, context);
+            let laid_out = help::brief(Cli::command()).try_get_matches_from(&args).err();
+            return usage(&laid_out.unwrap_or(error), &args, context);
         }
     };
     context.out.set_json(cli.global.json);
@@ -580,6 +591,7 @@ fn dispatch(command: Command, verbose: u8, launch: up::BoxedLaunch, context: &mu
         Command::Dispute(args) => wait(review::dispute(args, context)),
         Command::Import(args) => wait(import::run(args, context)),
         Command::Induce(args) => wait(induce::run(args, context)),
+        Command::Learn(_) => wait(jobs::learn_now(context)),
         Command::Jobs(args) => wait(jobs::run(args, context)),
         Command::Attempts(args) => wait(attempts::run(args, context)),
         Command::Refine(args) => wait(attempts::refine(args, context)),

@@ -21,7 +21,7 @@ pub(super) struct PinArgs {
     /// Unpin the lesson
     #[arg(long, requires = "id")]
     remove: bool,
-    /// Pin or unpin on this node only, even as a curator of the project's bank
+    /// Pin or unpin on this node only, even as a moderator of the project's bank
     #[arg(long, requires = "id")]
     local: bool,
 }

@@ -41,7 +41,8 @@ impl RemoteArgs {
                 ))
         {
             return Err(ApiError::bad_request(format!(
-                "'{}' works only on a local home: run it on the daemon's machine, without --url or FOLKLORE_URL",
+                "'{}' works only on a local data directory: run it on the daemon's machine, without --url or \
+                 FOLKLORE_URL",
                 matches.subcommand_name().unwrap_or_default()
             )));
         }

@@ -48,7 +48,7 @@ fn shown(run: &ResumeResponse) -> String {
         lines.extend([count(len(&run.lessons), "lesson"), recall::hits(&run.lessons)]);
     }
     if !run.given.is_empty() {
-        lines.push(format!("{} more that the run was given before", count(len(&run.given), "lesson")));
+        lines.push(format!("{} more that were added to the run's prompt before", count(len(&run.given), "lesson")));
     }
     for lesson in &run.given {
         lines.push(format!("{}  {}\n{}", lesson.id, lesson.fields.title, indent(&lesson.fields.content, "    ")));

@@ -98,7 +98,7 @@ fn cases_text(cases: &CaseRetention, policy: RetentionPolicy, fate: &str) -> Str
         text += if cases.bound {
             "\nthe limits bind them: --keep-cases keeps them for a year"
         } else {
-            "\nthey outlast their runs: a new limit binds them too, unless it comes with --keep-cases"
+            "\nthey outlast their runs: a new limit applies to them too, unless it comes with --keep-cases"
         };
     }
     text

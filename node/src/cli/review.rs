@@ -23,7 +23,7 @@ pub(super) struct ReviewArgs {
     /// Only the lessons of the agent with this name
     #[arg(long, value_name = "NAME")]
     agent: Option<String>,
-    /// Also list approved lessons, and those that wait for a curator of another node
+    /// Also list approved lessons, and those that a moderator at another node has to review
     #[arg(long)]
     all: bool,
     /// Maximum number of lessons [default: 50]
@@ -36,15 +36,16 @@ pub(super) struct ReviewArgs {
 
 #[derive(Debug, Args)]
 pub(super) struct ApproveArgs {
-    /// The proposal, the held lesson or the suspended routine; without it, the same as 'review --all'
+    /// The proposal, the lesson that is pending review, or the disabled routine; without it, the same as 'review --all'
     id: Option<String>,
     /// Hold the lesson again
     #[arg(long, requires = "id")]
     revoke: bool,
-    /// Decide for this node only, even as a curator of the lesson's bank. With --revoke, it declines another site's routine
+    /// Decide for this node only, even as a moderator of the lesson's bank. With --revoke, it declines another site's
+    /// routine
     #[arg(long, requires = "id")]
     local: bool,
-    /// Only try a suspended routine again, and approve nothing
+    /// Only try a disabled routine again, and approve nothing
     #[arg(long, requires = "id", conflicts_with_all = ["revoke", "local"])]
     retry: bool,
 }
@@ -126,7 +127,7 @@ fn queue(queue: &ReviewQueue) -> String {
     parts.extend(queue.next.map(|next| format!("{} more: review --offset {next}", queue.total.saturating_sub(next))));
     parts.extend(queue.sites.iter().map(backlog));
     if queue.sites.iter().any(|site| site.held > 0) {
-        parts.push("A curator's approval releases a held lesson at the sites that set bank.accept_approvals.".into());
+        parts.push("A moderator's approval releases a held lesson at the sites that set bank.accept_approvals.".into());
     }
     if !queue.unreached_sites.is_empty() {
         let sites = count(queue.unreached_sites.len() as u64, "site");
@@ -170,7 +171,7 @@ fn item(item: &ReviewItem) -> String {
     }
     if let Some(proposal) = &item.proposal {
         let changes = indent(&Span::marked(&proposal.diff), "  | ");
-        let held = item.held_words.as_ref().map_or_else(String::new, |it| format!("\n  held for the words: {it}"));
+        let held = item.held_words.as_ref().map_or_else(String::new, |it| format!("\n  flagged for the words: {it}"));
         let remedy = item.remedy.as_deref().unwrap_or_default().replace('`', "'");
         return format!("proposed {id} ({reason})\n{changes}{held}\n  in {place}\n  {remedy}");
     }
@@ -178,7 +179,8 @@ fn item(item: &ReviewItem) -> String {
         && item.conflict.is_none()
     {
         let remedy = item.remedy.iter().map(|it| indent(&it.replace('`', "'").replace(". ", ".\n"), "  "));
-        return with_lines(format!("{finding} {id} ({reason})\n{}\n  in {place}", indent(text, "  | ")), remedy);
+        let word = if finding == SUSPENDED_FINDING { "disabled" } else { finding };
+        return with_lines(format!("{word} {id} ({reason})\n{}\n  in {place}", indent(text, "  | ")), remedy);
     }
     let is_held = item.approved || actions.iter().any(|action| action == "approve");
     if item.finding.as_deref() == Some(EXCEPTION_FINDING) && item.conflict.is_none() && !is_held {
@@ -187,7 +189,7 @@ fn item(item: &ReviewItem) -> String {
     }
     let mut text = match (&item.conflict, &item.finding) {
         (None, Some(finding)) if !is_held => {
-            let word = if item.stopped { "stopped" } else { finding };
+            let word = if item.stopped { "disabled" } else { finding };
             format!("{word} {id} ({reason})\n{}", indent(text, "  | "))
         }
         (Some(conflict), _) if !is_held => {
@@ -202,7 +204,8 @@ fn item(item: &ReviewItem) -> String {
         text += &format!("\n  for the words: {words}");
     }
     if item.awaits_verdict {
-        text += "\n  a member's model could clear it, but none has judged it yet; see 'folklore jobs'";
+        text +=
+            "\n  a safety check by a member's model could release it, but none has been made yet; see 'folklore jobs'";
     }
     text += &format!("\n  in {place}");
     if let Some(remedy) = &item.remedy
@@ -222,7 +225,7 @@ fn item(item: &ReviewItem) -> String {
             text += &format!("\n  to go back: folklore edit {} --restore", short_id(better));
         }
         if item.stopped {
-            text += &format!("\n  to give it all the same: folklore pin {id}");
+            text += &format!("\n  to add it to prompts anyway: folklore pin {id}");
         }
     }
     text

@@ -38,7 +38,7 @@ pub(super) struct ScanArgs {
     /// The number of errors to show for each project
     #[arg(long, value_name = "N", default_value_t = DEFAULT_LIMIT)]
     limit: usize,
-    /// Learn without asking: with the extractor alone ('rules'), or also with a model's reflection
+    /// Learn without asking: with the extractor alone ('rules'), or also with a learning model
     #[arg(long, value_name = "AUTHOR", value_parser = PossibleValuesParser::new([RULES].into_iter().chain(PROVIDERS)))]
     learn: Option<String>,
     /// Do not offer to learn

@@ -138,7 +138,7 @@ async fn install(
     let mut config = flags.parse()?.config_alone(dir)?;
     if site.changes_site() && flags.parse()?.names_file() {
         return Err(ApiError::bad_request(
-            "a site's options are saved in the home's folklore.toml: leave out --config",
+            "a site's options are saved in the data directory's folklore.toml: leave out --config",
         ));
     }
     let gateways = site.gateway_changes(service, &config.gateway)?;

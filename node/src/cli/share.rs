@@ -34,7 +34,7 @@ pub(super) struct ShareArgs {
     /// Lesson id, or a unique prefix
     #[arg(required_unless_present_any = PLACE_FLAGS, conflicts_with_all = PLACE_FLAGS)]
     id: Option<String>,
-    /// Share this tool's playbook instead, or its changes since the last time. A part about two tools needs both
+    /// Share this tool's playbook instead, or its changes since the last time. An entry about two tools needs both
     #[arg(long, value_name = "NAME")]
     tool: Vec<String>,
     /// Like --tool, for every tool that has a playbook
@@ -134,7 +134,7 @@ pub(super) async fn deliver(bank: &BankLabel, context: &mut Context) -> ApiResul
 pub(super) fn how_to_send(what: &str, remote: Option<&str>) -> String {
     match remote {
         Some(remote) => format!("Paste {what} into an issue, or add it as a file in a pull request, at\n  {remote}"),
-        None => format!("Send {what} to a curator of the bank."),
+        None => format!("Send {what} to a moderator of the bank."),
     }
 }
 
@@ -163,7 +163,7 @@ fn text(Report { contribution, delivered }: &Report, out: Option<&Path>) -> Stri
     let Contribution { bank, lesson, text, remote, .. } = contribution;
     let shared = format!("Shared as {} in bank {}", short_id(&lesson.id), bank.bank_name);
     if *delivered {
-        return format!("{shared}. Its curators will find it in 'folklore review'.");
+        return format!("{shared}. Its moderators will find it in 'folklore review'.");
     }
     let shared = format!("{shared}, but no mailbox has taken it: this node may be offline or unable to push.");
     let send = |what: &str| how_to_send(what, remote.as_deref());

@@ -31,7 +31,8 @@ const FOR_FLEETS: Advice = Advice {
 const FOR_OTHERS: Advice = Advice {
     connect: "connect a coding agent with 'folklore install', or your own with 'folklore fleet init'",
     repeated_error: "To remove an error's cause from the repository: folklore cure 'ERROR'",
-    control_group: "add 'control_share = 0.2' under [hooks] in the home's folklore.toml, and restart the daemon.",
+    control_group: "add 'control_share = 0.2' under [hooks] in the data directory's folklore.toml, and restart the \
+        daemon.",
 };
 
 #[derive(Debug, Args)]
@@ -86,7 +87,10 @@ fn text(stats: &Stats, advice: &Advice) -> String {
     sections.extend(spending::sections(stats, &period));
     if stats.examples > 0 || stats.totals.examples_given > 0 {
         let given = stats.totals.examples_given;
-        sections.push(format!("examples: {} stored (all sites), {given} given (this site, {period})", stats.examples));
+        sections.push(format!(
+            "examples: {} stored (all sites), {given} added to prompts (this site, {period})",
+            stats.examples
+        ));
     }
     if is_active || !stats.top_errors.is_empty() || sections.is_empty() {
         sections.push(usage_text(stats, advice));
@@ -108,7 +112,7 @@ fn daily_text(stats: &Stats, advice: &Advice) -> String {
     if !has_lesson_activity(stats.totals) {
         return format!("no activity in {period}: {}", advice.connect);
     }
-    let header = ["date (UTC)", "learned", "received", "given", "helped", "hurt", "errors", "tokens given"];
+    let header = ["date (UTC)", "learned", "received", "in prompts", "helped", "hurt", "errors", "tokens added"];
     let mut rows =
         vec![header.into_iter().chain(["repeated", "requests", "answers", "imported"]).map(String::from).collect()];
     let active = stats.days.iter().filter(|day| has_lesson_activity(day.counts));
@@ -166,7 +170,7 @@ fn row(label: &str, counts: UsageCounts) -> Vec<String> {
 
 fn error_rows(error: &RepeatedError) -> impl Iterator<Item = Vec<String>> {
     let fix = error.fix.iter().map(|fix| {
-        let label = if error.fix_held { "held fix" } else { "fix" };
+        let label = if error.fix_held { "fix pending review" } else { "fix" };
         vec![String::new(), format!("{label} [{}]: {}", short_id(&fix.id), fix.title)]
     });
     let mut line = error.line.clone();

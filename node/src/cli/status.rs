@@ -22,7 +22,7 @@ pub(super) fn text(s: &Status) -> String {
     let about = fields(&[
         ("node", &s.node),
         ("version", &format!("{} ({commit}pid {})", s.version, s.pid)),
-        ("home", &s.data),
+        ("data dir", &s.data),
         ("http", &s.http),
         ("listening", &listening),
         ("reachable", &reachable(&s.network)),
@@ -33,7 +33,7 @@ pub(super) fn text(s: &Status) -> String {
         ("embedder", &format!("{} {} ({} dimensions)", s.embedder.name, s.embedder.revision, s.embedder.dim)),
         ("re-ranker", &reranking.as_ref().map(ToString::to_string).unwrap_or_default()),
         ("service", &s.embedding.as_ref().map(embedding).unwrap_or_default()),
-        ("jobs", &format!("{} waiting, {} failed", s.jobs.waiting, s.jobs.failed)),
+        ("jobs", &format!("{} queued, {} failed", s.jobs.waiting, s.jobs.failed)),
         ("grades", &s.undelivered_grades.summary().unwrap_or_default()),
         ("conflicts", &conflicts(*lessons_in_conflict)),
         ("model", &s.induction.as_ref().map(induction).unwrap_or_default()),
@@ -91,7 +91,7 @@ fn induction(i: &InductionInfo) -> String {
         (None, _) => "none configured; jobs are from earlier requests".to_owned(),
     }];
     if i.waiting + i.failed > 0 {
-        lines.push(format!("{} waiting, {} failed: 'folklore jobs' shows them", count(i.waiting, "job"), i.failed));
+        lines.push(format!("{} queued, {} failed: 'folklore jobs' shows them", count(i.waiting, "job"), i.failed));
     }
     let again = i.retry_in_s.map_or_else(String::new, |seconds| format!(" (again in {seconds} s)"));
     lines.extend(i.error.as_ref().map(|error| format!("{error}{again}")));

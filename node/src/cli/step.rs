@@ -21,7 +21,7 @@ use crate::{
 pub(super) struct StepArgs {
     /// Run handle from 'begin' or 'resume', as RUN@LEASE
     run: String,
-    /// Also print the lessons for this step, and count them as given to the run
+    /// Also print the lessons for this step, and count them as added to the run's prompt
     #[arg(long)]
     recall: bool,
 }

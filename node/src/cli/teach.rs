@@ -438,7 +438,8 @@ pub(super) fn consequences(response: &SupersedeResponse) -> String {
     text.extend(warning.iter().map(|warning| format!("\n  warning: {warning}")));
     let id = short_id(response.merged_into.as_ref().unwrap_or(&response.id));
     text.extend(
-        held.iter().map(|danger| format!("\n  held: it {danger}; agents get it after 'folklore approve {id}'")),
+        held.iter()
+            .map(|danger| format!("\n  pending review: it {danger}; agents get it after 'folklore approve {id}'")),
     );
     text.extend(superseded.map(|old| format!("\n  the old lesson {} {}", old.id, old.outcome())));
     let merged = replaced(&response.replaced, len(&response.replaced));

@@ -189,9 +189,10 @@ pub(super) async fn community(request: CommunityRequest, context: &mut Context) 
             (true, None) => published_text(published, &lessons),
             (false, None) => format!(
                 "Following the public bank {name} ({lessons}) at {remote}\n\
-                 Agents get the lessons that its curators back: your own through the gateway or the libraries, and \
+                 Agents get the lessons that its moderators back: your own through the gateway or the libraries, and \
                  coding agents through their hooks.\n\
-                 'folklore share' contributes one of your lessons, or a tool's or a host's playbook.\n{agents}"
+                 'folklore share' contributes one of your lessons, or a tool's or a host's playbook.\n\
+                 {agents}"
             ),
         }
     })?;

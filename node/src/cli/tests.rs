@@ -173,6 +173,9 @@ fn what_cannot_be_meant_is_a_usage_error() {
         &["list", "--limit", "0"],
         &["bank"],
         &["dance"],
+        &["learn"],
+        &["--all"],
+        &["help", "dance"],
     ] {
         let (code, out, err) = command(Path::new("/nonexistent"), args, "");
         assert_eq!((code, out.as_str()), (2, ""), "{args:?}");
@@ -181,8 +184,25 @@ fn what_cannot_be_meant_is_a_usage_error() {
     let (code, out, _) = command(Path::new("/nonexistent"), &["--json", "rate", "x", "good"], "");
     let error: Value = serde_json::from_str(&out).unwrap();
     assert_eq!((code, &error["error"]["code"]), (2, &json!("bad-request")));
-    let (code, out, err) = command(Path::new("/nonexistent"), &["--help"], "");
-    assert!(code == 0 && out.contains("recall") && out.contains("Exit codes") && err.is_empty());
+}
+
+#[test]
+fn help_is_brief_unless_all_commands_are_asked_for() {
+    let help = |args: &[&str]| {
+        let (code, out, err) = command(Path::new("/nonexistent"), args, "");
+        assert_eq!((code, err.as_str()), (0, ""), "{args:?}");
+        out
+    };
+    let brief = help(&["--help"]);
+    assert!(brief.contains("\n  gateway  ") && !brief.contains("\n  recall  "), "{brief}");
+    assert_eq!(help(&["-h"]), brief);
+    assert_eq!(help(&["help"]), brief);
+    let all = help(&["help", "--all"]);
+    for expected in ["\n  gateway  ", "\n  recall  ", "\nGlobal options:\n", "--data <DIR>", "Exit codes"] {
+        assert!(all.contains(expected), "{expected}: {all}");
+    }
+    assert_eq!(help(&["help", "recall"]), help(&["recall", "--help"]));
+    assert_eq!(help(&["bank", "help", "invite"]), help(&["bank", "invite", "--help"]));
 }
 
 #[test]
@@ -191,7 +211,7 @@ fn without_a_daemon_one_line_says_what_to_do() {
     let data = dir.path().join("home");
     let (code, out, err) = command(&data, &["status"], "");
     let expected = format!(
-        "folklore: there is no folklore home in {0}: make one with 'folklore init --data {0}'\n",
+        "folklore: there is no folklore data directory in {0}: make one with 'folklore init --data {0}'\n",
         data.display()
     );
     assert_eq!((code, out.as_str(), err), (3, "", expected));
@@ -230,7 +250,7 @@ fn init_is_done_once_and_says_so_the_second_time() {
     assert_eq!(made[0]["node"], made[1]["node"]);
     assert_eq!(made[0]["bank"]["name"], "home");
     let (_, out, _) = command(dir.path(), &["init"], "");
-    assert!(out.starts_with("there is a home already in "), "{out}");
+    assert!(out.starts_with("there is a data directory already in "), "{out}");
 }
 
 #[test]
@@ -278,7 +298,7 @@ fn doctor_finds_a_key_that_others_can_read_and_a_daemon_that_is_gone() {
     use std::os::unix::fs::PermissionsExt;
     let dir = tempfile::tempdir().unwrap();
     let (code, out, _) = command(dir.path(), &["doctor"], "");
-    assert!(code == 1 && out.contains("TROUBLE  home"), "{out}");
+    assert!(code == 1 && out.contains("TROUBLE  data dir"), "{out}");
     command(dir.path(), &["init"], "");
     let key = dir.path().join("identity.key");
     std::fs::set_permissions(&key, std::fs::Permissions::from_mode(0o644)).unwrap();

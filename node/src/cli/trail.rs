@@ -20,7 +20,7 @@ pub(super) fn text(trail: &LessonTrail) -> String {
         ("written", &origin.map(|it| it.written.to_string()).unwrap_or_default()),
         ("arrived", &origin.map(arrival).unwrap_or_default()),
         ("results", &results),
-        ("trials", trials),
+        ("A/B tests", trials),
         ("remedy", &remedy.as_deref().map(quoted).unwrap_or_default()),
     ]);
     let mut parts = vec![rows];
@@ -47,7 +47,7 @@ pub(super) fn ranking(LessonRanking { earning, costing, hint }: &LessonRanking) 
         }
     }
     if sections.is_empty() && hint.is_none() {
-        sections.push("Trials have not yet shown which lessons earn their tokens.".to_owned());
+        sections.push("A/B tests have not yet shown which lessons earn their tokens.".to_owned());
     }
     sections.extend(hint.as_deref().map(quoted));
     sections
@@ -67,7 +67,7 @@ fn ranked_row(lesson: &RankedLesson) -> Vec<String> {
 }
 
 fn finding(finding: &str, is_stopped: bool) -> &str {
-    if is_stopped { "stopped" } else { finding }
+    if is_stopped { "disabled" } else { finding }
 }
 
 fn cause(LessonOrigin { site, cause, from_run, runs, .. }: &LessonOrigin) -> String {

@@ -105,7 +105,7 @@ fn start(
         _ => error.into(),
     })?;
     if created && !json_log {
-        context.out.note(&format!("created a home in {}", home.dir().display()));
+        context.out.note(&format!("created a data directory in {}", home.dir().display()));
     }
     let home = home.with_config(config);
     let lock = lock_home(args, &home)?;

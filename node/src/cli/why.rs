@@ -26,8 +26,8 @@ use crate::{
     workspace::project::{OPT_OUT_FILE, Project},
 };
 
-const IN_CONTROL_GROUP: &str = "It was given no lesson, because it is in the control group.";
-const NOTHING_GIVEN: &str = "It was given no lesson.";
+const IN_CONTROL_GROUP: &str = "No lesson was added to its prompt, because it is in the control group.";
+const NOTHING_GIVEN: &str = "No lesson was added to its prompt.";
 const HIDDEN_EXCEPTION: &str = "Without a message, all errors of a tool look alike. The OpenAI Agents SDK hides \
     exceptions: return the message from the tool, or set failure_error_function.";
 
@@ -165,8 +165,9 @@ fn text(report: &Report) -> String {
 fn no_events(hooks: Option<&[Check]>) -> String {
     let state = match hooks {
         Some([]) => {
-            "No client's settings have hooks for this home. For a coding agent, run 'folklore install CLIENT', and \
-             restart the client.\nFor your own agents, run 'folklore fleet init' and 'folklore gateway'."
+            "No client's settings have hooks for this data directory. For a coding agent, run 'folklore install \
+             CLIENT', and restart the client.\n\
+             For your own agents, run 'folklore fleet init' and 'folklore gateway'."
         }
         _ => "Restart the client if it was running during 'folklore install', and send a prompt from this folder.",
     };
@@ -192,7 +193,7 @@ fn recorded_run(run: &RunReport, whole: &Report) -> Vec<String> {
         [] => NOTHING_GIVEN.to_owned(),
         given => names(given, whole).join("\n"),
     };
-    let mut parts = vec![run::head(run, None), section("Given", &given)];
+    let mut parts = vec![run::head(run, None), section("Added to the prompt", &given)];
     parts.extend(examples(run));
     if !run.withheld.is_empty() {
         parts.push(section("Withheld", &withheld(&run.withheld, whole)));
@@ -214,7 +215,9 @@ fn examples(run: &RunReport) -> Vec<String> {
         format!("{} {title}", short_id(&example.id))
     };
     let mut sections = Vec::from_iter(precedents::given(run));
-    for (title, examples) in [("Examples given", &run.given_examples), ("Examples from its grade", &run.examples)] {
+    for (title, examples) in
+        [("Examples added to the prompt", &run.given_examples), ("Examples from its grade", &run.examples)]
+    {
         if !examples.is_empty() {
             sections.push(section(title, &examples.iter().map(line).collect::<Vec<_>>().join("\n")));
         }
@@ -243,7 +246,7 @@ fn conversation(report: &ConversationReport, whole: &Report) -> Vec<String> {
         Some(run) => run::head(run, Some(&report.project)),
         None => with_lines(head(report), whole.run.iter().flat_map(run::cost)),
     };
-    let mut parts = vec![head, section("Given", &given(report))];
+    let mut parts = vec![head, section("Added to the prompt", &given(report))];
     parts.extend(whole.run.iter().flat_map(examples));
     if !report.withheld.is_empty() {
         parts.push(section("Withheld", &withheld(&report.withheld, whole)));
@@ -293,7 +296,7 @@ fn conversation(report: &ConversationReport, whole: &Report) -> Vec<String> {
 fn withheld(lessons: &[LessonInBank], whole: &Report) -> String {
     let explained = lessons.iter().zip(names(lessons, whole)).map(|(it, name)| {
         let cause = if whole.trails.get(&it.lesson.id).is_some_and(|trail| trail.stopped) {
-            "It is stopped: no agent gets it, because it hurts. See its results below."
+            "It is disabled: no agent gets it, because it hurts. See its results below."
         } else {
             "It was left out to compare runs with and without it."
         };
@@ -323,10 +326,12 @@ fn set_aside(SetAsideLesson { lesson, reason, detail, folded, stopped }: &SetAsi
             format!("It is disputed. If it is right, run 'folklore rate {id} helped'.")
         }
         SetAsideReason::Disputed | SetAsideReason::Stopped => format!(
-            "It is stopped, so no agent gets it. {detail}\n\
-             Correct it with 'folklore edit {id}', or give it all the same with 'folklore pin {id}'."
+            "It is disabled, so no agent gets it. {detail}\n\
+             Correct it with 'folklore edit {id}', or add it to prompts anyway with 'folklore pin {id}'."
         ),
-        SetAsideReason::Held => format!("It is held, because it {detail}. Read it, then 'folklore approve {id}'."),
+        SetAsideReason::Held => {
+            format!("It is pending review, because it {detail}. Read it, then 'folklore approve {id}'.")
+        }
         SetAsideReason::Untrusted => {
             format!("Its source in bank {detail} is not trusted here. See 'folklore show {id} --why'.")
         }
@@ -344,7 +349,7 @@ fn given(report: &ConversationReport) -> String {
             GivenState::Unrated => "injected, effect unknown",
             GivenState::Helped => "helped",
             GivenState::Hurt => "hurt",
-            GivenState::Held => "not injected: held",
+            GivenState::Held => "not injected: pending review",
             GivenState::Disputed => "not injected: disputed",
         };
         let cause = match phrase {
@@ -366,7 +371,7 @@ fn given(report: &ConversationReport) -> String {
     let late = count(report.late_replies as u64, "event");
     let notes = [
         has(GivenState::Held)
-            .then(|| "Read a held lesson in 'folklore review', then 'folklore approve ID'.".to_owned()),
+            .then(|| "Read a pending lesson in 'folklore review', then 'folklore approve ID'.".to_owned()),
         has(GivenState::Disputed).then(|| "If a disputed lesson is right, run 'folklore rate ID helped'.".to_owned()),
         (report.late_replies > 0)
             .then(|| format!("The agent got no reply to {late}: the daemon was starting or busy.")),
@@ -377,7 +382,7 @@ fn given(report: &ConversationReport) -> String {
 fn request(RequestReport { episode, step, subject, reason, lesson }: &RequestReport) -> Vec<String> {
     let fate = match (reason, lesson) {
         (_, Some(lesson)) => format!("answered with {}", short_id(&lesson.id)),
-        (Reason::Declined, _) => "declined by reflection".to_owned(),
+        (Reason::Declined, _) => "declined by the learning model".to_owned(),
         (Reason::Undelivered, _) => "not delivered".to_owned(),
         _ => "unanswered".to_owned(),
     };
@@ -437,8 +442,8 @@ fn explain_unattended(reason: Reason) -> String {
         Reason::Unattended | Reason::Unrecorded | Reason::FirstOccurrence | Reason::AskingOff => {
             "The agent got past it.".into()
         }
-        Reason::Unresolved => "The agent was not seen to get past it.".into(),
-        Reason::BareRetry => "It went away on a retry, and no call in between counts as its fix.".into(),
+        Reason::Unresolved => "The agent was not seen to get past the error.".into(),
+        Reason::BareRetry => "The error went away on a retry, and no call in between counts as its fix.".into(),
         _ => explain(reason).0,
     }
 }
@@ -446,15 +451,15 @@ fn explain_unattended(reason: Reason) -> String {
 /// What happened, and what the user can do while the error has no lesson.
 fn explain(reason: Reason) -> (String, &'static str) {
     const TEACH: &str = "If there is something to remember: folklore teach TEXT";
-    const AUTHOR: &str = "Reflection can write such lessons; 'folklore jobs' shows whether one is waiting.";
+    const AUTHOR: &str = "The learning model can write such lessons; 'folklore jobs' shows whether a job is queued.";
     let (explanation, remedy) = match reason {
         Reason::Answered => ("A lesson was written.", ""),
         Reason::Unanswered => (
             "The agent was asked and did not answer.",
-            "It may have seen nothing reusable. If it never answers, install without --no-mcp.",
+            "The agent may have seen nothing reusable. If it never answers, install without --no-mcp.",
         ),
         Reason::Undelivered => ("The request did not reach the agent in time.", AUTHOR),
-        Reason::Declined => ("Reflection found nothing reusable.", TEACH),
+        Reason::Declined => ("The learning model found nothing reusable.", TEACH),
         Reason::Known => (
             "The error already had a lesson.",
             "That lesson no longer applies. To write a new one: folklore teach TEXT",
@@ -478,14 +483,14 @@ fn explain(reason: Reason) -> (String, &'static str) {
         }
         Reason::FirstOccurrence => (
             "The agent was not asked, because the error was new to the project and took an edit or many steps to fix.",
-            "The next conversation that meets it is asked. To teach it now: folklore teach TEXT",
+            "The next agent that meets this error is asked for a lesson. To teach it now: folklore teach TEXT",
         ),
         Reason::Unrecorded => ("The agent got past it, but no decision is on record.", TEACH),
         Reason::Unresolved => (
-            "The agent was not seen to get past it. A pipe or a script may have hidden the result.",
+            "The agent was not seen to get past the error. A pipe or a script may have hidden the result.",
             "If you know the fix: folklore teach TEXT",
         ),
-        Reason::BareRetry => ("It went away on a retry, with nothing changed.", TEACH),
+        Reason::BareRetry => ("The error went away on a retry, with nothing changed.", TEACH),
         Reason::OwnBug => ("An edit cured it, so it counts as the task's own bug.", TEACH),
         Reason::FailedCheck => ("A failing test counts as the task's own work.", TEACH),
         Reason::Slip => ("It counts as a slip, such as a typing error or a wrong path.", TEACH),

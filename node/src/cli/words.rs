@@ -30,7 +30,11 @@ pub(super) fn removed(list: &[Redacted]) -> impl Iterator<Item = String> {
 
 /// `1 run`, `2 runs`.
 pub(super) fn count(n: u64, one: &str) -> String {
-    if n == 1 { format!("1 {one}") } else { format!("{n} {one}s") }
+    match one.strip_suffix("ry") {
+        _ if n == 1 => format!("1 {one}"),
+        Some(stem) => format!("{n} {stem}ries"),
+        None => format!("{n} {one}s"),
+    }
 }
 
 /// The length of a list as `u64`.
@@ -122,7 +126,7 @@ pub(super) fn standing(s: &Standing) -> String {
 
 /// A hold takes the place of the standing, because agents do not get a held lesson, however trusted it is.
 pub(super) fn state(reputation: &Standing, held: Option<&str>) -> String {
-    held.map_or_else(|| standing(reputation), |danger| format!("held: it {danger}; see 'folklore review'"))
+    held.map_or_else(|| standing(reputation), |danger| format!("pending review: it {danger}; see 'folklore review'"))
 }
 
 /// Collapses white space.
@@ -175,6 +179,7 @@ mod tests {
     #[test]
     fn counts_read_as_words() {
         assert_eq!((count(1, "run"), count(0, "lesson")), ("1 run".into(), "0 lessons".into()));
+        assert_eq!((count(1, "entry"), count(2, "entry")), ("1 entry".into(), "2 entries".into()));
         assert_eq!(short_node("12D3KooWK99VoVxNE7XzyBwXEzW7xhK7Gpv85r9F3V3fyKSUKPH5"), "…yKSUKPH5");
         assert_eq!(short_node("short"), "short");
     }

@@ -48,7 +48,7 @@ pub struct UpOptions {
     pub introduces: bool,
     /// Whether QUIC addresses may be used; not with a pre-shared key.
     pub quic: bool,
-    /// A file with the pre-shared key of a private network; none: `swarm.key` in the home, if there is one.
+    /// A file with the pre-shared key of a private network; none: `swarm.key` in the data directory, if there is one.
     pub psk: Option<PathBuf>,
     /// Upper bounds on connections and memory.
     pub limits: NetworkLimits,
@@ -146,7 +146,7 @@ section! {
         /// Fetch the lessons that are related to recent queries first. Peers then see those queries, redacted.
         fetch_near: bool,
         /// The key file of a [private network](../guides/networking.md#private-networks). The default is `swarm.key` in
-        /// the home, if it exists.
+        /// the data directory, if it exists.
         pub(super) psk: Option<PathBuf>,
         /// The loopback address of the [HTTP API](api.md#http). Port 0 takes any free port.
         #[setting(kind = Kind::Loopback, shown_default = UpOptions::default().http)]

@@ -63,8 +63,8 @@ impl SuppliedTokens {
         // One line may have several tokens.
         if layer::from_toml(&self.final_path, &text).ok() != Some(kept) {
             return Err(ApiError::refused(format!(
-                "the backup's {} has tokens that this home has removed or changed: restore into a new directory with \
-                 --data, and remove them there",
+                "the backup's {} has tokens that this data directory has removed or changed: restore into a new \
+                 directory with --data, and remove them there",
                 toml_file::FILE
             )));
         }

@@ -41,8 +41,8 @@ pub(super) async fn correct_once(fleet: &Sites, say: &mut dyn FnMut(&str)) -> St
     // A site would wait some seconds for more feedback.
     fleet.north.send("jobs/retry", &json!({"id": "attempts"})).await?;
     until("north has a fix", || has_fix(&fleet.north)).await?;
-    say("\nA model at north, called the writer, reads the run and the correction. It names the mistake, and writes a \
-         check for every later run:");
+    say("\nNorth's learning model reads the run and the correction. It names the mistake, and writes a check for \
+         every later run:");
     say(&format!("\n   {CHECK}"));
 
     let repeated = west.handle(&WHILE_CUT).await?;

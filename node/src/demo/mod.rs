@@ -157,8 +157,8 @@ async fn story(dir: &Path, say: &mut dyn FnMut(&str)) -> Step<Report> {
     outcome.seconds = began.elapsed().as_secs_f64();
 
     say(&format!(
-        "\nDone in {:.0} s. A mistake that was corrected once at north was not made again at west. {}\n\n{} A rule and \
-         {} of {} fixes reached west, and the wrong lesson was stopped.",
+        "\nDone in {:.0} s. A mistake that was corrected once at north was not made again at west. {}\n\n\
+         {} A rule and {} of {} fixes reached west, and the wrong lesson was disabled.",
         outcome.seconds,
         routines.summary(),
         precedents.summary(),

@@ -45,7 +45,7 @@ impl Saving {
     pub(super) fn summary(&self) -> String {
         let mean = |count: fn(&Task) -> usize| self.tasks.iter().map(count).sum::<usize>() / self.tasks.len();
         format!(
-            "A task took {} turns without anything, {} with the script tool alone, and {} with another site's \
+            "A task took {} turns without Folklore, {} with the script tool alone, and {} with another site's \
              routine. Its tool calls rose from {} to {}.",
             mean(|task| task.without_anything.turns),
             mean(|task| task.script_alone.turns),
@@ -58,7 +58,7 @@ impl Saving {
     fn table(&self) -> String {
         let row =
             |name: &str, [first, second, third]: [&str; 3]| format!("   {name:<24}{first:>17}{second:>15}{third:>17}");
-        let mut rows = vec![row("a new task at west", ["without anything", "script alone", "with a routine"])];
+        let mut rows = vec![row("a new task at west", ["without Folklore", "script alone", "with a routine"])];
         for task in &self.tasks {
             let efforts = [task.without_anything, task.script_alone, task.with_routine];
             let turns = efforts.map(|effort| effort.turns.to_string());
@@ -105,7 +105,7 @@ pub(super) async fn learn_apart_and_share(
 ) -> Step<Saving> {
     say("\n2. Routines: fewer turns, without a grader");
     let without_anything = test(&OrdersAgent::plain(&model.url)?, TICKET_WHILE_CUT).await?;
-    say("\nAn agent answers questions from a shop's API. A turn is one call of its model. Without anything, most \
+    say("\nAn agent answers questions from a shop's API. A turn is one call of its model. Without Folklore, most \
          turns only carry an id into the next call:");
     say(&format!("\n{}", without_anything[0].transcript()));
 
@@ -123,8 +123,8 @@ pub(super) async fn learn_apart_and_share(
     say(&format!("\n{}", script_alone[0].transcript()));
     say(&format!(
         "\nMeanwhile north has done {RUNS_PER_SITE} tasks about refunds, and south {RUNS_PER_SITE} about deliveries. \
-         The runs have no grades. At each site, the writer reads the runs, and keeps their code as a \
-         routine. Agents read only its description:"
+         The runs have no grades. At each site, the learning model reads the runs, and keeps their code as a routine. \
+         Agents read only its description:"
     ));
     say("");
     for site in [&fleet.north, &fleet.south] {

@@ -33,8 +33,8 @@ pub(super) async fn write_and_share(fleet: &mut Sites, clerk: &Clerk, say: &mut 
         clerk.work(&fleet.north, invoice).await?;
     }
     say(&format!(
-        "\nNorth gets {} such grades, from which its writer works out a rule. The writer is scripted again, so this \
-         shows only that the rule reaches west:",
+        "\nNorth gets {} such grades, from which its learning model works out a rule. The model is scripted again, so \
+         this shows only that the rule reaches west:",
         GRADED.len()
     ));
     let west = &fleet.west;

@@ -32,12 +32,12 @@ pub(super) async fn stop_wrong_lesson(team: &Sites, say: &mut dyn FnMut(&str)) -
     let id = teach(north, bank).await?;
     until("all sites have the wrong lesson", || team.agree()).await?;
     if !west.offers(bank, TASK, None, &id).await? {
-        return Err(DemoError::new("west did not offer the wrong lesson before its trial"));
+        return Err(DemoError::new("west did not offer the wrong lesson before its A/B test"));
     }
-    say("\n6. Trials: grades stop a wrong lesson");
+    say("\n6. A/B tests: grades disable a wrong lesson");
     say(&format!(
-        "\nAn agent at north teaches a wrong lesson, and all three sites offer it: \"{WRONG_LESSON}\" With trials on, \
-         some graded runs go without it, at random:"
+        "\nAn agent at north teaches a wrong lesson, and all three sites offer it: \"{WRONG_LESSON}\" With A/B tests \
+         on, some graded runs go without it, at random:"
     ));
 
     let trail = work_until_stopped(team, &id).await?;
@@ -52,9 +52,9 @@ pub(super) async fn stop_wrong_lesson(team: &Sites, say: &mut dyn FnMut(&str)) -
         ));
     }
     if west.offers(bank, TASK, None, &id).await? {
-        return Err(DemoError::new("west still offers the stopped lesson"));
+        return Err(DemoError::new("west still offers the disabled lesson"));
     }
-    say("\nWest never saw the lesson fail, but has the counts and stops giving it too.");
+    say("\nWest never saw the lesson fail, but has the other sites' counts, and disables it too.");
     let with = total(trail.sites.iter().map(|site| site.with));
     let without = total(trail.sites.iter().map(|site| site.without));
     Ok(Trial { with, without, sites: trail.total_sites })
@@ -84,7 +84,7 @@ async fn work_until_stopped(team: &Sites, id: &str) -> Step<LessonTrail> {
             return Ok(trail);
         }
     }
-    Err(DemoError::new(format!("the wrong lesson was not stopped by {} runs", 2 * MAX_ROUNDS * RUNS_PER_ROUND)))
+    Err(DemoError::new(format!("the wrong lesson was not disabled by {} runs", 2 * MAX_ROUNDS * RUNS_PER_ROUND)))
 }
 
 /// One round at one site. The scripted agent follows the lesson whenever it gets it.

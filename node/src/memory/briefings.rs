@@ -199,7 +199,7 @@ impl Briefings {
             && !had_local_pin
         {
             return Err(ApiError::refused(format!(
-                "a curator pinned the lesson for all members of bank '{}': ask an owner or a curator to unpin it",
+                "a moderator pinned the lesson for all members of bank '{}': ask an owner or a moderator to unpin it",
                 brief(&bank.name)
             )));
         }
@@ -269,7 +269,7 @@ impl Briefings {
             let left_out = if position < given.len() {
                 None
             } else if without_room.contains(id) {
-                Some("the briefing has no room for this standing instruction".to_owned())
+                Some("this standing instruction does not fit the briefing's size limit".to_owned())
             } else {
                 Some(self.obstacle(id)?)
             };
@@ -295,7 +295,7 @@ impl Briefings {
         let danger = lesson.as_ref().and_then(|lesson| self.approvals.holds(lesson));
         Ok(match (lesson.and(standing).map(|(_, state, _)| state), danger) {
             (None | Some(State::Withdrawn), _) => "it was removed".into(),
-            (_, Some(danger)) => format!("it {danger}, so it is held until you approve it"),
+            (_, Some(danger)) => format!("it {danger}, so it is pending review until you approve it"),
             (Some(State::Disputed), _) => "it is disputed or was rated harmful".into(),
             (Some(State::Quarantined), _) => "it is quarantined".into(),
             _ => "it has expired, repeats another lesson or a note that the client loads, needs a file that the \
@@ -347,7 +347,7 @@ struct LikeLatest {
 fn caveat(agent: &str, next: &NextConversation, reads_conversations: bool) -> Option<String> {
     const NEEDS_PROMPT: &str = "so precedents, and lessons that quote the system prompt, may differ";
     if next.offered.is_none() && !agent.is_empty() {
-        Some("this agent has not run at this site, so the parts for its tools are missing".into())
+        Some("this agent has not run at this site, so the playbook entries for its tools are missing".into())
     } else if next.offered.is_none() || next.operator.is_some() {
         None
     } else if reads_conversations {

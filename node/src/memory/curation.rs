@@ -62,7 +62,8 @@ impl Curation {
             && self.approvals.holds(&lesson).is_some()
         {
             return Err(ApiError::refused(
-                "a proposal is decided for the whole bank: approve it at an owner's or a curator's node, without --local",
+                "a proposal is decided for the whole bank: approve it at an owner's or a moderator's node, without \
+                 --local",
             ));
         }
         let described = self.approvals.describe_for_approval(&lesson, !curated.is_empty())?;
@@ -75,7 +76,7 @@ impl Curation {
         let mut decided = self.approvals.set(&lesson, described, !request.revoke)?;
         let is_suspended = |(bank, ..): (BankId, _, _)| self.ingest.library().is_suspended(&bank, &lesson);
         if !request.revoke && self.banks.catalogue.standing(&id, None).is_some_and(is_suspended) {
-            decided.reason += "; it stays suspended until it is tried again";
+            decided.reason += "; it stays disabled until it is tried again";
         }
         let banks = curated.iter().map(BankLabel::from).collect();
         Ok(Approval { lesson: decided, banks, stored_in: None, proposed_in })
@@ -86,7 +87,7 @@ impl Curation {
         if self.approvals.holds(lesson).is_some() || !self.ingest.library().retry_routine(lesson)? {
             return Ok(None);
         }
-        let reason = "offered again, and suspended if it fails once more".to_owned();
+        let reason = "offered again, and disabled if it fails once more".to_owned();
         let offered = HeldLesson { id: lesson.id().to_string(), reason, text: shown_text(lesson), approved: true };
         Ok(Some(on_this_node(offered)))
     }
@@ -96,9 +97,10 @@ impl Curation {
         let id = short_id(&id);
         match self.approvals.holds(lesson) {
             Some(danger) => ApiError::refused(format!(
-                "lesson {id} is held, because it {danger}: read it with 'folklore show {id}', and approve it first"
+                "lesson {id} is pending review, because it {danger}: read it with 'folklore show {id}', and approve \
+                 it first"
             )),
-            None => ApiError::not_found(format!("lesson {id} is no suspended routine: see 'folklore review'")),
+            None => ApiError::not_found(format!("lesson {id} is not a disabled routine: see 'folklore review'")),
         }
     }
 

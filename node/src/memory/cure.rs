@@ -101,10 +101,12 @@ impl Search<'_> {
     fn of_lesson(&self, id: LessonId) -> ApiResult<Cure> {
         let selection = self.selector().among([id].into_iter());
         if let Some((_, danger)) = selection.held.first() {
-            return Err(ApiError::refused(format!("lesson {id} is held because it {danger}: see 'folklore review'")));
+            return Err(ApiError::refused(format!(
+                "lesson {id} is pending review because it {danger}: see 'folklore review'"
+            )));
         }
         let lesson = selection.injected.into_iter().next().ok_or_else(|| {
-            ApiError::refused(format!("agents are not given lesson {id}: see 'folklore show {id} --why'"))
+            ApiError::refused(format!("agents do not get lesson {id}: see 'folklore show {id} --why'"))
         })?;
         Ok(self.cure(self.answered(lesson)))
     }

@@ -262,7 +262,7 @@ impl Importer {
         }
         let limit = Amount { calls: calls.unwrap_or(u64::MAX), tokens: tokens.unwrap_or(u64::MAX) };
         let budget = self.induction.open_import(limit)?.ok_or_else(|| {
-            ApiError::failed("too many imports with a budget have waiting jobs: retry or drop those ('folklore jobs')")
+            ApiError::failed("too many imports with a budget have queued jobs: retry or drop those ('folklore jobs')")
         })?;
         plan.import = Some(budget.id);
         Ok((bound, Some(budget)))

@@ -187,7 +187,7 @@ impl Lessons {
         }
         if !allowed {
             return Err(ApiError::refused(
-                "only a lesson's author, the bank's owner or a curator can withdraw it; 'folklore rate ID hurt' \
+                "only a lesson's author, the bank's owner or a moderator can withdraw it; 'folklore rate ID hurt' \
                  tells others that it misleads",
             ));
         }

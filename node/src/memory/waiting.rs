@@ -159,7 +159,8 @@ impl Waiting {
         if lesson.fields.tags.has(RULE_TAG) && self.find(prefix)?.is_some() {
             self.ingest.waiting().note_discarded(&lesson, self.ingest.now_ms())?;
             left.push(format!(
-                "{DISCARDED_DIR} keeps a copy, so that the writer cannot offer it again: 'folklore runs drop --words' erases that"
+                "{DISCARDED_DIR} keeps a copy, so that the learning model cannot offer it again: 'folklore runs drop \
+                 --words' erases that"
             ));
         }
         self.lesson_writer.note_rejection(&lesson.id())?;
@@ -177,7 +178,11 @@ impl Waiting {
             if count == 0 {
                 continue;
             }
-            let lessons = if count == 1 { "1 lesson waits".to_owned() } else { format!("{count} lessons wait") };
+            let lessons = if count == 1 {
+                "1 lesson is pending review".to_owned()
+            } else {
+                format!("{count} lessons are pending review")
+            };
             let has_words = waiting.iter().any(|(of, lesson)| of.id == bank.id && !lesson.words.is_empty());
             let why = if has_words {
                 "redaction would take an essential word"

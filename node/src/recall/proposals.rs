@@ -31,7 +31,7 @@ pub(crate) struct Proposal {
 impl Proposal {
     pub fn reason(&self) -> String {
         if self.is_removal {
-            "a writer proposes to remove it; agents still get it".into()
+            "a learning model proposes to remove it; agents still get it".into()
         } else if !self.replaces.is_empty() {
             "a proposed version; agents keep the present text until it is approved".into()
         } else if !self.rivals.is_empty() {
@@ -44,9 +44,9 @@ impl Proposal {
     pub fn remedy(&self) -> String {
         let id = short(&self.id);
         if self.is_removal {
-            format!("A curator removes it with 'folklore withdraw {id}', or keeps it with 'folklore endorse {id}'")
+            format!("A moderator removes it with 'folklore withdraw {id}', or keeps it with 'folklore endorse {id}'")
         } else {
-            format!("A curator approves it with 'folklore approve {id}', or rejects it with 'folklore withdraw {id}'")
+            format!("A moderator approves it with 'folklore approve {id}', or rejects it with 'folklore withdraw {id}'")
         }
     }
 }

@@ -51,9 +51,9 @@ impl ChangePolicy<'_> {
         let starts_review = self.update.review == Some(true) && !roster.policy().endorsed_only;
         if starts_review && self.ingest.catalogue().lesson_count(&bank.id) > 0 {
             let mut warning =
-                "review also hides the existing lessons from agents, until a curator endorses each".to_owned();
+                "review also hides the existing lessons from agents, until a moderator endorses each".to_owned();
             if !bank.is_public() && bank.shard().is_none() {
-                warning += ". To keep them and have only changes wait, use '--review off --approval on'";
+                warning += ". To keep them and review only changes, use '--review off --approval on'";
             }
             warnings.push(warning);
         }
@@ -69,7 +69,7 @@ impl ChangePolicy<'_> {
         if self.update.approval == Some(false) {
             let waiting = self.ingest.library().proposed_ids(&bank.id).len();
             if waiting > 0 {
-                warnings.push(format!("agents now get the proposals that were waiting: {waiting}"));
+                warnings.push(format!("agents now get the proposals that were pending review: {waiting}"));
             }
         }
         warnings

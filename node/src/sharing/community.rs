@@ -66,7 +66,7 @@ impl Community {
         let (_changing, bank) = (self.mailboxes.changing.lock(), self.public_bank(request.bank.as_deref())?);
         self.banks.check_one_shard(request.bank.as_deref(), &bank, "a repository")?;
         if !self.banks.curates(&bank) {
-            return Err(ApiError::refused("only the bank's owner or a curator can publish it"));
+            return Err(ApiError::refused("only the bank's owner or a moderator can publish it"));
         }
         let location = checked_location(&request.remote)?;
         match self.look_up(&location, request)? {
@@ -178,7 +178,7 @@ impl Community {
             let teachings = standing.map(|(.., standing)| standing.evidence).unwrap_or_default();
             self.ingest.teach_stored(&bank.id, vec![(copy, shared_evidence(&teachings, &original.tags))])?;
             if !self.banks.catalogue.may_share(&bank.id, &id) {
-                return Err(ApiError::refused("the bank's curators have withdrawn this lesson"));
+                return Err(ApiError::refused("the bank's moderators have withdrawn this lesson"));
             }
             text = Some(self.contribution_text(&bank.id, &id, |claim| matches!(claim, Claim::Taught { .. }))?);
         }

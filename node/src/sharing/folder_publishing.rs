@@ -131,8 +131,8 @@ fn fetch(
     let me = community.banks.me;
     if !community.banks.curates(bank) {
         return Err(ApiError::refused(format!(
-            "this key does not curate the bank '{}': use the key that first published it, or have its owner add {me} \
-             with 'folklore bank policy --curators'",
+            "this key is not a moderator of the bank '{}': use the key that first published it, or have its owner add \
+             {me} with 'folklore bank policy --curators'",
             bank.name
         )));
     }

@@ -82,7 +82,9 @@ impl Governance {
             return Err(ApiError::bad_request("only the lessons of a private bank can lose just identifiers"));
         }
         if update.verdicts == Some(true) && members.bank.is_public() {
-            return Err(ApiError::bad_request("only in a private bank can a model's verdict clear a hold"));
+            return Err(ApiError::bad_request(
+                "only in a private bank can a model's safety check release a lesson that is pending review",
+            ));
         }
         let is_sharded = all_shards(&self.banks.catalogue, &members.bank).len() > 1;
         if update.pool_cases == Some(true) && (!has_decisions(&members.bank) || is_sharded) {
@@ -135,7 +137,9 @@ impl Governance {
         let mut result = self.commit(&members, change)?;
         result.warnings.extend(warnings);
         if update.verdicts == Some(true) && !result.policy.closed {
-            result.warnings.push("the bank is open, so verdicts clear only the lessons of invited members".into());
+            result
+                .warnings
+                .push("the bank is open, so safety checks release only the lessons of invited members".into());
         }
         if result.policy.pool_cases && result.policy.review {
             result.warnings.push("no cases are pooled while review is on".into());

@@ -113,7 +113,8 @@ impl Joining {
         }
         if self.banks.owns(bank) || (previous.is_none() && store.banks().contains(bank)) {
             return Err(ApiError::refused(
-                "this node has a full copy of the bank, which it cannot drop: join with --query-only from a new home",
+                "this node has a full copy of the bank, which it cannot drop: join with --query-only from a new data \
+                 directory",
             ));
         }
         let mut settings = previous.unwrap_or_default();

@@ -90,12 +90,12 @@ pub(crate) fn share(community: &Community, request: &api::SharePlaybookRequest) 
 fn nothing_to_share(left_out: &[LeftOutPart]) -> ApiError {
     match left_out.first() {
         Some(LeftOutPart { id, reason, .. }) => ApiError::refused(format!(
-            "no part of that playbook can be shared: {} stays private, because {reason}",
+            "no entry of that playbook can be shared: {} stays private, because {reason}",
             api::short_id(id)
         )),
         None => ApiError::not_found(
-            "no part of a playbook belongs to those tools or hosts. An agent's own parts and those of a customer's \
-             host are never shared",
+            "no playbook entry belongs to those tools or hosts. An agent's own entries and those of a customer's host \
+             are never shared",
         ),
     }
 }
@@ -195,8 +195,8 @@ fn check_source(part: &Lesson, stored_for: &Readers) -> Result<(), String> {
 fn check_in_use(eligibility: &Eligibility<'_>, part: &Lesson, bank: BankId) -> Result<(), String> {
     match eligibility.obstacle(part, Some(bank)) {
         None => Ok(()),
-        Some((SetAsideReason::Held, _)) => Err("it waits for approval: see 'folklore review'".into()),
-        Some((SetAsideReason::Stopped, _)) => Err("its results have stopped it".into()),
+        Some((SetAsideReason::Held, _)) => Err("it is pending review: see 'folklore review'".into()),
+        Some((SetAsideReason::Stopped, _)) => Err("its results have disabled it".into()),
         Some((SetAsideReason::Disputed, _)) => Err("it is disputed".into()),
         Some(_) => Err("this site's own agents do not get it".into()),
     }

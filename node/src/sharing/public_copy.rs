@@ -45,7 +45,7 @@ pub(super) fn of_part(part: &Lesson) -> Result<Lesson, String> {
     if is_routine(part) && !routine::is_copy(part, &copy) {
         return Err("its code has the project's name, or something that redaction would change".into());
     }
-    if Place::of(&copy.tags) == place { Ok(copy) } else { Err("its place's name looks like a secret".into()) }
+    if Place::of(&copy.tags) == place { Ok(copy) } else { Err("its scope's name looks like a secret".into()) }
 }
 
 /// Whether a tag says when the advice holds, or warns of it. All other tags say where it comes from.

@@ -56,7 +56,7 @@ impl Teams {
         if let Some(link) = earlier.as_deref().filter(is_elsewhere) {
             let url = &link.settings.location.url;
             return Err(ApiError::refused(format!(
-                "this project's team keeps its lessons at {url}: give that, or their new place, as --remote"
+                "this project's team keeps its lessons at {url}: give that, or their new location, as --remote"
             )));
         }
         let current = earlier.as_deref().and_then(Link::bank);
@@ -190,7 +190,7 @@ impl Teams {
             let remedy = match earlier {
                 Some(link) => format!(
                     "you know it at {}. If the project has moved, 'folklore team join --move' pushes all the team's \
-                     lessons to its new place",
+                     lessons to its new location",
                     link.settings.location.url
                 ),
                 None => "ask a member to run 'folklore team sync', or 'folklore team join --move' if the project has \

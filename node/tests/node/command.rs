@@ -162,7 +162,7 @@ fn a_closed_pipe_is_no_panic() {
 fn without_a_home_directory_or_flag_the_command_says_what_is_missing() {
     let ended = Command::new(env!("CARGO_BIN_EXE_folklore")).env_clear().arg("status").output().unwrap();
     assert_eq!(ended.status.code(), Some(2));
-    assert_eq!(text(&ended.stderr), "folklore: cannot determine the home directory: specify one with --data DIR\n");
+    assert_eq!(text(&ended.stderr), "folklore: cannot determine the data directory: specify one with --data DIR\n");
     let dir = tempfile::tempdir().unwrap();
     let ended = Command::new(env!("CARGO_BIN_EXE_folklore"))
         .env_clear()

@@ -228,7 +228,7 @@ async fn import_more_than_fits(room: usize) {
     let text = node.post_text("import", &json!({"paths": [path], "induce": "openai"})).await;
     let last: Value = serde_json::from_str(text.lines().last().expect("an event")).expect("JSON");
     let said = last.to_string();
-    assert!(said.contains("jobs wait already") && said.contains("import the same again later"), "{said}");
+    assert!(said.contains("jobs are queued already") && said.contains("import the same again later"), "{said}");
     assert!(said.contains(&format!("{room} runs are in the bank")), "{said}");
     // Room for the rest is made by dropping some; without that it would come by itself when the model is back.
     let jobs = node.get("jobs").await;

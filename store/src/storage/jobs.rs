@@ -96,8 +96,8 @@ impl Job {
 pub enum QueueError {
     /// No slot is free.
     #[error(
-        "the queue is full, {MAX_JOBS} jobs wait already: wait, or retry or drop failed and held jobs (folklore \
-         jobs), then submit this one again"
+        "the queue is full, {MAX_JOBS} jobs are queued already: wait, or retry or drop failed and paused jobs \
+         (folklore jobs), then submit this one again"
     )]
     Full,
     /// The work is too long.

@@ -11,7 +11,6 @@ INTRODUCTION = """\
 This page holds the `--help` of every command, with arguments in their order. [Command line and HTTP API](api.md)
 explains ids, JSON output and exit codes. The [guides](../README.md#guides) show the commands at work."""
 
-# The "Start here, …" blocks of the program's help have a comma, so they are no lists.
 HEADING = re.compile(r"[A-Z][\w ]*:")
 # A description's further lines are indented by more than the names of commands and options.
 ENTRY = re.compile(r"(?: {2}| {6}(?=--))(?P<name>\S+(?: \S+)*)(?: {2,}(?P<description>.*))?")
@@ -140,7 +139,7 @@ def describe(program: Program, words: list[str], tables: ParameterTables) -> Ite
 
 
 def render(program: Program) -> str:
-    groups = parse(program.output("--help")).lists
+    groups = parse(program.output("help", "--all")).lists
     global_options = groups.pop(GLOBAL_OPTIONS)
 
     tables = ParameterTables()

@@ -1,4 +1,4 @@
-"""Lists the files of a home, as `folklore backup --list` describes them."""
+"""Lists the files of a data directory, as `folklore backup --list` describes them."""
 
 import json
 
@@ -6,7 +6,7 @@ from . import markdown
 from .program import Program
 
 INTRODUCTION = """\
-A node keeps these files in its [home](configuration.md#the-home).
+A node keeps these files in its [data directory](configuration.md#the-data-directory).
 `folklore backup --list` prints this table, and names any other file there."""
 
 
@@ -17,4 +17,4 @@ def render(program: Program) -> str:
         is_backed_up = "no" if file["backup"] == "left-out" else "yes"
         rows.append([paths, file["contents"], is_backed_up, file["erased_by"], file["expires"]])
     table = markdown.table(["file", "contents", "backed up", "erased by", "expires"], rows)
-    return markdown.page("The files of a home", [INTRODUCTION, table])
+    return markdown.page("The files of a data directory", [INTRODUCTION, table])

@@ -145,7 +145,7 @@ def test_a_page_that_another_curator_keeps_changing_back_is_left_alone(server, u
             writes += 1
             server.git(COMMONS, "update-ref", f"refs/heads/{BRANCH}", earlier)
     assert writes == 3
-    assert "Upgrade folklore on every curator's machine" in said
+    assert "Upgrade folklore on every moderator's machine" in said
     curator.teach("Cache the registry", "--bank", "commons")
     assert "Upgrade" not in curator.folklore("team", "sync")
     assert "Cache the registry" in page(server)

@@ -43,7 +43,7 @@ def test_a_curators_pin_leads_every_briefing_and_follows_a_correction(owner, mem
     assert "for all members of bank moonshop" in owner.folklore("pin", shared)
     sync(owner, north)
     assert pins(north) == ["Ship on Tuesdays", "Water the ferns"]
-    assert "ask an owner or a curator" in north.folklore("pin", shared, "--remove", code=5)
+    assert "ask an owner or a moderator" in north.folklore("pin", shared, "--remove", code=5)
 
     corrected = north.json("edit", shared, "Ship on Thursdays, after the review.")["id"]
     sync(north, owner)

@@ -211,7 +211,7 @@ def test_a_mistake_a_wrong_key_or_a_refused_push_publishes_nothing(server, maint
     maintainer.use_password(READER)
     assert "Nothing was published" in maintainer.folklore(*command, code=1)
     maintainer.environment["FOLKLORE_CURATOR_KEY"] = "6b" * 32
-    assert "does not curate" in maintainer.folklore(*command, code=5)
+    assert "is not a moderator of" in maintainer.folklore(*command, code=5)
     maintainer.environment["FOLKLORE_CURATOR_KEY"] = ""
     assert "64 hex digits" in maintainer.folklore(*command, code=2)
     assert "2 lessons can be published" in maintainer.folklore(*command, "--check")

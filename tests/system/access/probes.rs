@@ -265,7 +265,7 @@ impl Fixture {
         let mut shown = self.node.show(&bank.lesson);
         // Each query raises this statistic, which one of the notes explains.
         shown["trail"]["given"].take();
-        shown["trail"]["notes"].as_array_mut().unwrap().retain(|note| !text(note).starts_with("This node has given"));
+        shown["trail"]["notes"].as_array_mut().unwrap().retain(|note| !text(note).starts_with("This node has added"));
         json!([self.node.bank(&bank.id), lessons, shown, runs, has_job])
     }
 }

@@ -46,7 +46,11 @@ fn a_writer_that_fails_or_is_overruled_does_not_look_like_no_gain() {
     let bench = Bench::new(by_policy);
     bench.model.follow(|prompt| if is_task(prompt) { follows_rules(prompt) } else { "I cannot say.".to_owned() });
     let ran = bench.run(&[]).code(1);
-    assert!(ran.stderr.contains("there is no rule to test") && ran.stderr.contains("writer failed"), "{}", ran.stderr);
+    assert!(
+        ran.stderr.contains("there is no rule to test") && ran.stderr.contains("learning model failed"),
+        "{}",
+        ran.stderr
+    );
 
     // The repeat retries the jobs.
     let risky = rule().replace(r#""action""#, r#""risky":true,"action""#);

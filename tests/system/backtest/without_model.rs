@@ -47,10 +47,10 @@ fn precedents_stop_for_shuffled_answers() {
     assert_eq!(report["verdict"], "no_clear_gain");
     assert_eq!(report["arms"][1]["cases_with_precedents"], 0);
     let summary = report["summary"].as_str().unwrap();
-    assert!(summary.contains("Precedents have stopped") && summary.contains("checks that again"), "{summary}");
+    assert!(summary.contains("Precedents are disabled") && summary.contains("checks that again"), "{summary}");
 
     let text = bench.run_without_model(&["--sites", "3"]).ok().stdout;
-    for warning in ["no better than always giving the commonest answer", "too weak to be given", "a site may not help"]
+    for warning in ["no better than always giving the commonest answer", "too weak to be added", "a site may not help"]
     {
         assert!(text.contains(warning), "{text}");
     }

@@ -59,7 +59,7 @@ fn a_damaged_backup_is_refused_and_changes_nothing() {
     node.json(["backup", &file]);
     let (intact, before) = (fs::read(&file).unwrap(), files::files(node.data()).unwrap());
     let mut versions = damaged(&intact);
-    versions.push((edited(&intact, "home.json", "../a.json"), "does not belong in a home"));
+    versions.push((edited(&intact, "home.json", "../a.json"), "does not belong in a data directory"));
     for (bytes, error) in versions {
         fs::write(&file, bytes).unwrap();
         assert!(node.run(["restore", "--force", &file]).code(2).one_line().contains(error), "{error}");

@@ -33,21 +33,24 @@ fn a_corrected_run_is_followed_through_its_model_job_to_its_lesson() {
     let waiting = why_until(&node, &[], "folklore jobs retry");
     assert_has(
         &waiting,
-        &["Run quote-1 in project gateway", "Outcome: failure", "is waiting for openai:m", "Nothing yet"],
+        &["Run quote-1 in project gateway", "Outcome: failure", "is queued for openai:m", "Nothing yet"],
     );
     until("the doctor's finding", PATIENCE, || {
         let printed = typed(&node, &["doctor"]).stdout;
-        printed.lines().any(|row| row.starts_with("TROUBLE") && row.contains("its model job waits:")).then_some(())
+        printed.lines().any(|row| row.starts_with("TROUBLE") && row.contains("its model job is queued:")).then_some(())
     });
     author.away(false);
     // The job may have been tried again by itself, and be gone.
     typed(&node, &advised(&waiting, "jobs"));
     // The lesson's words may be a customer's, until the owner declares that there are none.
-    why_until(&node, &[], "1 lesson waits for your decision");
+    why_until(&node, &[], "1 lesson is pending review, because");
     typed(&node, &["fleet", "init", "--customer-data", "no"]).ok();
     why_until(&node, &[], ADVICE);
     let healthy = typed(&node, &["doctor"]).ok().stdout;
-    assert_has(&healthy, &["quote-1 ended with outcome failure; no model job waits; lesson bafk", "has read 1 call"]);
+    assert_has(
+        &healthy,
+        &["quote-1 ended with outcome failure; no model job is queued; lesson bafk", "has read 1 call"],
+    );
 
     gateway.play("quote-12", TASK, &[]);
     assert_has(&why_until(&node, &[], "Run quote-12"), &["injected", ADVICE]);

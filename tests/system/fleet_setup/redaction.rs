@@ -69,7 +69,7 @@ fn a_lesson_reaches_another_site_whole_and_one_with_an_uncleared_word_waits_at_i
 
     b.learn("two", lookup(), json!({"operations": [lesson("Count Roth savings twice.")]}));
     assert!(!b.exported().contains("Roth"));
-    assert_has(&typed(&b.node, &["doctor"]).stdout, &["1 lesson waits for bank fleet"]);
+    assert_has(&typed(&b.node, &["doctor"]).stdout, &["1 lesson is pending review for bank fleet"]);
     b.learn("three", lookup(), json!({"operations": [lesson("Tax Roth savings first.")], "terms": ["Roth"]}));
     assert_has(&b.exported(), &["Tax Roth savings first."]);
 }
@@ -96,7 +96,10 @@ fn a_lesson_that_is_left_out_is_counted_and_explained() {
     site.learn("one", lookup(), json!({"operations": texts.map(lesson)}));
     assert!(!site.exported().contains("REDACTED"));
     let reason = "because its model broke a limit, or wrote what the run does not support";
-    assert_has(&typed(&site.node, &["why", "one"]).ok().stdout, &["A lesson was left out", reason, "1 lesson waits"]);
+    assert_has(
+        &typed(&site.node, &["why", "one"]).ok().stdout,
+        &["A lesson was left out", reason, "1 lesson is pending review"],
+    );
     assert_has(&typed(&site.node, &["doctor"]).stdout, &[&format!("lessons for bank fleet: 1 {reason}")]);
 }
 

@@ -61,7 +61,7 @@ fn on_a_terminal_the_first_start_asks_for_what_the_options_leave_out() {
     };
     let printed = at_terminal("nonsense\nhttp://127.0.0.1:1\nMixed-Case\n\ny\ny\n");
     assert_eq!(printed.matches("Which model server").count(), 2, "{printed}");
-    assert_has(&printed, &["model openai:Mixed-Case at http://127.0.0.1:1", "trials on", "customer data none"]);
+    assert_has(&printed, &["model openai:Mixed-Case at http://127.0.0.1:1", "A/B tests on", "customer data none"]);
     assert!(!at_terminal("").contains('?'));
 }
 

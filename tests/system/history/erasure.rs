@@ -59,7 +59,7 @@ fn a_later_wording_that_arrives_after_the_erasure_is_held_and_named_until_it_is_
         assert!(!is_given(member));
         assert_eq!(leftovers(member), [new.as_str()]);
     }
-    assert!(ann.node.run(["review"]).stdout.contains("ask its author or a curator"));
+    assert!(ann.node.run(["review"]).stdout.contains("ask its author or a moderator"));
     let checks = ann.call("doctor", &json!({}))["checks"].take();
     assert!(checks.as_array().unwrap().iter().any(|check| check["name"] == "erased text" && check["ok"] == false));
 

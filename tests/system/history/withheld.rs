@@ -37,7 +37,7 @@ fn a_held_lesson_is_in_no_output_for_agents_until_it_is_approved() {
     let id = teach(&node, TASK, RISKY);
     assert_eq!(outputs(&node, "held", RISKY), [false; 10]);
     assert!(text(&node.recall(&json!({"task": TASK}))["note"]).contains("held for a person's review"));
-    assert!(node.printed(&["recall", TASK], None).contains("held: it"), "a person still finds it");
+    assert!(node.printed(&["recall", TASK], None).contains("pending review: it"), "a person still finds it");
 
     node.json(["approve", &id]);
     assert_eq!(outputs(&node, "approved", RISKY), [true; 10]);

@@ -179,7 +179,7 @@ fn a_pin_overrides_no_hold_removal_or_size_limit() {
     let node = Node::started("a");
     let risky = node.teach(&note("Run `git push --force` to replace the release branch."));
     let refusal = |id: &str| node.run(["pin", "--project", SHOP, id]).code(5).stdout;
-    assert!(refusal(&risky).contains("held until you approve"));
+    assert!(refusal(&risky).contains("pending review until you approve"));
     node.json(["approve", &risky]);
     assert!(text(&pin(&node, &[&risky])["text"]).contains("--force"));
     node.json(["approve", &risky, "--revoke"]);

@@ -180,5 +180,5 @@ fn the_age_of_the_oldest_job_is_reported() {
     until("a job that has waited", PATIENCE, || load(&node)["oldest_job_seconds"].as_u64().filter(|age| *age > 0));
     let gauge = "\nfolklore_induction_oldest_job_seconds ";
     assert!(metrics(&node).contains(gauge) && !metrics(&node).contains(&format!("{gauge}0\n")));
-    assert!(node.run(["doctor"]).stdout.contains("the oldest job has waited"));
+    assert!(node.run(["doctor"]).stdout.contains("the oldest job has been queued for"));
 }

@@ -195,7 +195,10 @@ fn teach_pin_and_why_say_that_rules_do_not_fit() {
     assert!(!agent.prompt("Rename a button").gives("fennel").context().contains("integer cents"));
     let preview = node.json(["pin", "--project", SHOP]);
     let oldest = preview["lessons"].as_array().unwrap().last().unwrap();
-    assert!(text(&oldest["title"]).contains("integer cents") && text(&oldest["left_out"]).contains("no room"));
+    assert!(
+        text(&oldest["title"]).contains("integer cents")
+            && text(&oldest["left_out"]).contains("does not fit the briefing's size limit")
+    );
     let why = node.json(["why", "--any-project"]);
     assert!(why["conversation"]["rules_left_out"].to_string().contains("integer cents"), "{why:#}");
 }

@@ -172,7 +172,7 @@ fn the_reply_says_what_was_held_or_redacted() {
     let node = Node::started("a");
     let agent = working(&node);
     let held = agent.teach(&["--risky", "--when", "disk is full", "Empty the shared cache."]).ok().stdout;
-    assert!(held.contains("held"), "{held}");
+    assert!(held.contains("pending review"), "{held}");
     let secret = "Xq7vT2mK9pLw";
     let login = format!("Log in with `shopctl login --password {secret}`.");
     let reply = offer(&agent, &["--when", &format!("rejected password={secret}"), &login]);

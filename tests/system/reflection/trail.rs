@@ -117,7 +117,7 @@ fn a_lesson_is_followed_from_its_run_to_its_uses_at_another_site() {
         assert!(work(&oslo, &bank, "freight rate", |_| has_passed));
     }
     assert_prints(&oslo, &["show", &id], &["this node 5 4 of 5 (80%) - 1 run not published", "--trials on"]);
-    assert_prints(&oslo, &["stats"], &["Trials are off. To see which lessons earn their tokens"]);
+    assert_prints(&oslo, &["stats"], &["A/B tests are off. To see which lessons earn their tokens"]);
     same_root(&lisbon.node, &oslo, &bank);
     let sites = until("the site's name", PATIENCE, || {
         Some(trail(&lisbon.node, &id)["sites"].take()).filter(|sites| sites[0]["site"]["name"] == "oslo")
@@ -165,10 +165,10 @@ fn trials_rank_lessons_and_a_token_of_another_bank_learns_nothing_of_them() {
     assert_prints(
         node,
         &["show", &bad, "--why"],
-        &["It is stopped: no agent gets it", "folklore pin", "its results have stopped it"],
+        &["It is disabled: no agent gets it", "folklore pin", "its results have disabled it"],
     );
-    assert_prints(node, &["list"], &[&format!("[stopped] {BAD}")]);
-    assert_prints(node, &["stats"], &[&format!("helps {GOOD}"), &format!("stopped {BAD}")]);
+    assert_prints(node, &["list"], &[&format!("[disabled] {BAD}")]);
+    assert_prints(node, &["stats"], &[&format!("helps {GOOD}"), &format!("disabled {BAD}")]);
     let ranking = node.json(["stats"])["ranking"].take();
     assert_eq!((&ranking["earning"][0]["id"], &ranking["costing"][0]["id"]), (&json!(good), &json!(bad)));
     assert_eq!(ranking["earning"][0]["uses"], trail(node, &good)["sites"][0]["uses"]);
@@ -238,14 +238,14 @@ fn why_names_a_stopped_lesson_of_no_project_in_a_new_agents_first_conversation()
         let origin = json!({"agent": "newcomer", "session": session, "project": "depot", "bank": bank});
         post(node, "hook", json!({"id": "task", "origin": origin, "kind": {"type": "prompt", "text": task}}));
     }
-    assert_prints(node, &["why", "storage"], &[&format!("Set aside {} {BAD} It is stopped", &id[..20])]);
+    assert_prints(node, &["why", "storage"], &[&format!("Set aside {} {BAD} It is disabled", &id[..20])]);
     assert_eq!(node.json(["why", "button"])["conversation"]["set_aside"], json!([]));
 
     let begin_as_newcomer = |name: &str, task: &str| {
         post(node, "begin", json!({"name": name, "task": task, "bank": bank, "agent": "clerk"}))["run"].take()
     };
     let run = begin_as_newcomer("quote", "Quote the storage fee.");
-    let set_aside = format!("Set aside {} {BAD} It is stopped", &id[..20]);
+    let set_aside = format!("Set aside {} {BAD} It is disabled", &id[..20]);
     assert_prints(node, &["why", "quote"], &[&set_aside]);
     post(node, "step", json!({"run": run, "n": 1, "action": "respond: 2"}));
     post(node, "end", json!({"run": run, "outcome": "success"}));

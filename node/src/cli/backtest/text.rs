@@ -78,7 +78,7 @@ fn use_of_site(report: &Report) -> String {
 
 fn rules(report: &Report, writer: &Writer) -> String {
     let mut text = format!(
-        "The writer made {} from {}, with {} tokens in {}.",
+        "The learning model made {} from {}, with {} tokens in {}.",
         count(report.rules.len(), "rule"),
         count(report.cases.training, "case"),
         grouped(writer.tokens),

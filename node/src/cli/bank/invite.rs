@@ -12,7 +12,7 @@ use crate::{
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct InviteArgs {
-    /// Name or id of the bank [default: the one this home owns]
+    /// Name or id of the bank [default: the one this node owns]
     bank: Option<String>,
     /// Name the invitation. All nodes that redeem it share one vote
     #[arg(long)]

@@ -137,7 +137,7 @@ fn list(list: &MemberList) -> String {
 fn member(member: &MemberInfo) -> Vec<String> {
     let notes = [
         (member.voice.as_str(), !member.curator && !member.voice.ends_with(&member.node)),
-        ("curator", member.curator),
+        ("moderator", member.curator),
         ("read-only", member.may_read && !member.may_write),
         ("no access", !member.may_read),
         ("outdated", member.outdated),

@@ -64,34 +64,37 @@ pub(in crate::cli) struct PolicyArgs {
     /// Who may write, in the same form. Earlier lessons of other nodes are hidden too
     #[arg(long, value_name = "NODES", value_delimiter = ',')]
     writers: Option<Vec<String>>,
-    /// Who may endorse, dispute and withdraw for the whole bank: node ids or 'none'
+    /// The moderators, who may endorse, dispute and withdraw for the whole bank: node ids or 'none'
     #[arg(long, value_name = "NODES", value_delimiter = ',')]
     curators: Option<Vec<String>>,
-    /// Hide all lessons, also the existing ones, until a curator endorses them. To hold only changes, use --approval
+    /// Hide all lessons, also the existing ones, until a moderator endorses them. To review only changes, use
+    /// --approval
     #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     review: Option<bool>,
-    /// Have changes wait for a curator's approval, while agents keep the present lessons
+    /// Keep changes pending review until a moderator approves them. Meanwhile, agents get the present lessons
     #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     approval: Option<bool>,
-    /// Withhold lessons that models wrote from some graded runs, to find out which of them work
+    /// Run A/B tests: leave lessons that models wrote out of some graded runs, to find out which of them work
     #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     trials: Option<bool>,
-    /// Whether the bank's runs may hold customers' data. Besides secrets, lessons lose every uncommon word of a
-    /// customer's with 'yes', what identifies a customer with 'identifiers', and nothing with 'no'
+    /// Whether the bank's runs may hold customers' data. Secrets are always removed from lessons. 'identifiers' also
+    /// removes what identifies a customer, and 'yes' every uncommon word that came from a customer
     #[arg(long, value_name = "yes|identifiers|no", value_parser = CustomerDataRule::parse)]
     customer_data: Option<CustomerDataRule>,
     /// Whether lessons keep the ordinary words and codes of your corrections. Customers' names, ids, contact details
     /// and amounts are still removed. With --customer-data no, 'yes' also lets a lesson quote its user's request
     #[arg(long, value_name = "yes|no", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     correction_words: Option<bool>,
-    /// Keep the tasks and right answers of graded runs, and give agents the nearest. Needs --customer-data no
+    /// Keep the tasks and right answers of graded runs, and add the most similar ones to prompts. Needs --customer-data
+    /// no
     #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     examples: Option<bool>,
     /// Let the sites that agree pool their cases for precedents. Every member can then read their users' messages,
     /// short answers and tool arguments
     #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     pool_cases: Option<bool>,
-    /// Let the members' models share their verdicts on danger, and clear a hold that only a lesson's prose caused
+    /// Let the members' models share their safety checks, and release a lesson that is pending review only because of
+    /// its prose
     #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     verdicts: Option<bool>,
     /// Records accepted from one key, or from all keys of one invitation
@@ -167,7 +170,7 @@ pub(in crate::cli) fn corrections_text(policy: &BankPolicy) -> &'static str {
     match (policy.customer_data && !policy.identifiers_only, policy.correction_words) {
         (false, _) => "",
         (true, true) => "lessons keep their ordinary words and codes",
-        (true, false) => "a lesson that needs their uncommon words waits for approval",
+        (true, false) => "a lesson that needs their uncommon words is pending review",
     }
 }
 
@@ -188,15 +191,22 @@ fn text(policy: &BankPolicy) -> String {
         ("new keys", if policy.closed { "by invitation only" } else { "any that know the bank's id" }),
         ("readers", &list(&policy.readers)),
         ("writers", &list(&policy.writers)),
-        ("curators", &list(&policy.curators)),
+        ("moderators", &list(&policy.curators)),
         ("review", if policy.review { "on" } else { "off" }),
-        ("approval", if policy.approval { "on: changes wait in 'folklore review'" } else { "" }),
-        ("trials", trials_text(policy.trials)),
+        ("approval", if policy.approval { "on: changes are pending in 'folklore review'" } else { "" }),
+        ("A/B tests", trials_text(policy.trials)),
         ("customer data", customer_data_text(policy)),
         ("corrections", corrections_text(policy)),
         ("examples", examples_text(policy)),
         ("pooled cases", if policy.pool_cases { POOLED } else { "" }),
-        ("verdicts", if policy.verdicts { "on: a member's model can clear a hold that prose caused" } else { "" }),
+        (
+            "safety checks",
+            if policy.verdicts {
+                "on: a member's model can release a lesson that was flagged only for its prose"
+            } else {
+                ""
+            },
+        ),
         ("author quota", &quota(policy.author_quota)),
         ("unvouched quota", &policy.unvouched_quota.map_or(NONE.into(), quota)),
     ]);

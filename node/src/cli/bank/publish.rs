@@ -24,13 +24,14 @@ const KEY_VARIABLE: &str = "FOLKLORE_CURATOR_KEY";
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct PublishArgs {
-    /// Name or id of a public bank that this node owns or curates
+    /// Name or id of a public bank that this node owns or moderates
     #[arg(required_unless_present = "from")]
     bank: Option<String>,
     /// The repository's URL
     #[arg(value_name = "GIT_URL", required_unless_present = "from")]
     remote: Option<String>,
-    /// Publish the Markdown lessons in this folder instead, with the key in FOLKLORE_CURATOR_KEY. Needs no home
+    /// Publish the Markdown lessons in this folder instead, with the key in FOLKLORE_CURATOR_KEY. Needs no data
+    /// directory
     #[arg(long, value_name = "DIR", conflicts_with_all = ["bank", "remote"])]
     from: Option<PathBuf>,
     /// The repository for --from [default: the remote of the folder's checkout]
@@ -66,7 +67,8 @@ pub(super) async fn run(args: PublishArgs, context: &mut Context) -> ApiResult<u
     let lessons = files.len() as u64;
     let held: Vec<&str> = files.iter().filter(|file| file.is_risky()).map(|file| file.path.as_str()).collect();
     for path in &held {
-        let warning = "followers hold this risky lesson until they approve it, and the page omits it";
+        let warning =
+            "this risky lesson is pending review at each follower until approved there, and the page omits it";
         context.out.note(&one_line(&format!("{}:1: warning: {warning}", folder.join(path).display())));
     }
     if check {
@@ -98,7 +100,7 @@ fn curator_key() -> ApiResult<Keypair> {
     let text = std::env::var(KEY_VARIABLE).unwrap_or_default();
     Home::parse_key(text.as_bytes()).ok_or_else(|| {
         ApiError::bad_request(format!(
-            "{KEY_VARIABLE} must hold the curator's key, which is 64 hex digits. For a new bank, make one with \
+            "{KEY_VARIABLE} must hold the moderator's key, which is 64 hex digits. For a new bank, make one with \
              'openssl rand -hex 32' and keep it. To check the files without a key, add --check"
         ))
     })
@@ -108,7 +110,8 @@ fn curator_key() -> ApiResult<Keypair> {
 /// can publish a part of it.
 async fn publish_as(key: &Keypair, request: &FolderRequest) -> ApiResult<Box<RawValue>> {
     let scratch = tempfile::tempdir();
-    let scratch = scratch.map_err(|error| ApiError::failed(format!("cannot create a temporary home: {error}")))?;
+    let scratch =
+        scratch.map_err(|error| ApiError::failed(format!("cannot create a temporary data directory: {error}")))?;
     let dir = scratch.path().join("home");
     let home = Home::create_with_key(&dir, key)?;
     let lock = home.lock()?;

@@ -119,7 +119,7 @@ fn text(Report { bundle, lesson, author, endorsed }: &Report, was_backed: bool) 
     } else if was_backed {
         "It needs no review.".to_owned()
     } else {
-        format!("Agents get it after a curator's 'folklore endorse {id}'.")
+        format!("Agents get it after a moderator's 'folklore endorse {id}'.")
     };
     format!("bank '{}': {verb} {id} by {author}\n{next}", bundle.bank_name)
 }

@@ -37,7 +37,8 @@ pub(super) async fn take_in(signed: &SignedPlaybook, endorse: bool, context: &mu
         context.out.note(&format!("skipped {records}: the bank's membership, policy or quotas do not allow that"));
     }
     let new_parts = parts_to_review(&client, signed, context).await?;
-    let question = format!("Endorse {}, so that the bank's followers get that?", count(len(&new_parts), "new part"));
+    let question =
+        format!("Endorse {}, so that the bank's followers get that?", count(len(&new_parts), "new playbook entry"));
     let endorsed = !new_parts.is_empty() && (endorse || prompt::confirm(context, &question)?);
     if endorsed {
         for id in &new_parts {
@@ -70,13 +71,13 @@ async fn parts_to_review(client: &Client, signed: &SignedPlaybook, context: &mut
 
 fn text(Report { bundle, author, new_parts, endorsed }: &Report) -> String {
     let verb = if bundle.stored > 0 { "took in" } else { "already had" };
-    let parts = count(len(new_parts), "new part");
+    let parts = count(len(new_parts), "new playbook entry");
     let next = if *endorsed {
         format!("You endorsed {parts}.")
     } else if new_parts.is_empty() {
         "It needs no review.".to_owned()
     } else {
-        format!("It has {parts} for a curator to endorse: see 'folklore review'.")
+        format!("It has {parts} for a moderator to endorse: see 'folklore review'.")
     };
     format!("bank '{}': {verb} a playbook by {author}\n{next}", bundle.bank_name)
 }

@@ -51,7 +51,7 @@ pub(super) async fn check(context: &Context) -> Option<Check> {
         None => Check::new(
             NAME,
             false,
-            format!("none answers at http://{address} (gateway.listen): run 'folklore gateway'"),
+            format!("no gateway answers at http://{address} (gateway.listen): run 'folklore gateway'"),
         ),
     })
 }

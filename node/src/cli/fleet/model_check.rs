@@ -161,8 +161,8 @@ impl Finding {
                 "{url} will shut down the model {model} on {date}. Before then, run 'folklore fleet set --model NAME'"
             ),
             (ModelProblem::Unchecked(error), _) => format!(
-                "cannot check the model {model} at {url} ({}). Corrections wait until it answers. 'folklore fleet \
-                 set' checks again, and '{set_model} --model-url URL' corrects the address",
+                "cannot check the model {model} at {url} ({}). Corrections stay queued until it answers. 'folklore \
+                 fleet set' checks again, and '{set_model} --model-url URL' corrects the address",
                 cause(error)
             ),
             (problem, _) => format!("the check of the model {model} at {url} found a problem: {problem:?}"),

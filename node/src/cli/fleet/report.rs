@@ -133,7 +133,7 @@ impl Report {
             ("address", &self.address()),
             ("upstream", self.upstream.as_deref().unwrap_or_default()),
             ("model", self.model.as_deref().unwrap_or(&no_model)),
-            ("trials", self.trials.map_or("", bank::trials_text)),
+            ("A/B tests", self.trials.map_or("", bank::trials_text)),
             ("customer data", self.customer_data_text),
             ("corrections", self.corrections),
             ("examples", self.examples_text),

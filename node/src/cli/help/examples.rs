@@ -48,6 +48,13 @@ const EXAMPLES: &[(&str, &str)] = &[
         folklore gateway --upstream https://api.openai.com",
     ),
     (
+        "learn",
+        "folklore learn --now
+        # Follow the model's progress
+        folklore jobs",
+    ),
+    ("end", "folklore end RUN --outcome failure --expected ANSWER"),
+    (
         "install",
         "folklore install claude-code
         # See what would change in this project's settings
@@ -187,7 +194,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     (
         "bank policy",
         "folklore bank policy support
-        # Find the lessons that do harm, and stop them
+        # Find the lessons that do harm, and disable them
         folklore bank policy support --trials on",
     ),
     ("bank members", "folklore bank members support"),
@@ -231,7 +238,7 @@ const EXAMPLES: &[(&str, &str)] = &[
         "folklore down
         folklore key rotate",
     ),
-    ("key reset", "folklore key reset --data /srv/copied-home"),
+    ("key reset", "folklore key reset --data /srv/copied-data"),
 ];
 
 /// Adds their examples to the subcommands of `program`, ahead of their own closing remarks.

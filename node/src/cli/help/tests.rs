@@ -6,7 +6,7 @@ use crate::cli::Cli;
 /// What `--help` prints for a command.
 fn help(path: &[String]) -> String {
     let args = ["folklore"].into_iter().chain(path.iter().map(String::as_str)).chain(["--help"]);
-    let shown = super::grouped(Cli::command()).try_get_matches_from(args).unwrap_err();
+    let shown = super::brief(Cli::command()).try_get_matches_from(args).unwrap_err();
     assert_eq!(shown.kind(), ErrorKind::DisplayHelp);
     shown.render().to_string()
 }
@@ -54,9 +54,30 @@ fn every_example_is_a_valid_command_line() {
             assert_parses(&words);
         }
     }
-    for line in super::INTRODUCTION.lines().filter(|line| line.starts_with("  ")) {
-        assert_parses(&words(line));
+}
+
+#[test]
+fn the_overview_fits_one_screen_and_lists_real_commands() {
+    let help = help(&[]);
+    assert!(help.lines().count() <= 30 && help.lines().all(|line| line.len() <= 80), "{help}");
+    assert!(help.contains("script tool") && help.contains("folklore help --all"), "{help}");
+    let names: Vec<_> = help.lines().filter_map(|line| line.strip_prefix("  ")?.split(' ').next()).collect();
+    assert!((10..=14).contains(&names.len()), "{names:?}");
+    let program = Cli::command();
+    for name in names {
+        assert!(program.find_subcommand(name).is_some(), "{name}");
     }
+}
+
+#[test]
+fn every_visible_command_is_in_one_group() {
+    let program = Cli::command();
+    let mut visible: Vec<_> =
+        program.get_subcommands().filter(|it| !it.is_hide_set()).map(|it| it.get_name()).collect();
+    let mut grouped: Vec<_> = GROUPS.iter().flat_map(|(_, names)| names.split(' ')).collect();
+    visible.sort_unstable();
+    grouped.sort_unstable();
+    assert_eq!(grouped, visible);
 }
 
 #[test]

@@ -58,7 +58,9 @@ pub(super) async fn import_folder(dir: &Path, args: ImportArgs, context: &mut Co
     let mut done = review(request, Consent { dry_run: args.dry_run, yes: args.yes }, context).await?;
     let mut warnings = Vec::new();
     for name in &folder.strays {
-        warnings.push(format!("{name} is left out: a new part belongs in an agent's folder, beside its agent.toml"));
+        warnings.push(format!(
+            "{name} is left out: a new playbook entry belongs in an agent's folder, beside its agent.toml"
+        ));
     }
     if done.applied
         && let Err(error) = folder.record_import(&done.changes)

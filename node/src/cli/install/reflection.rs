@@ -76,15 +76,20 @@ pub(super) fn offer(args: &InstallArgs, context: &mut Context) -> ApiResult<Opti
     );
     let mut report = Report { enabled: None, configured: has_model(&home), cost };
     if report.configured && args.reflect {
-        say(context, "A model is configured already. It reflects unless induction.episodes or .ended is false.");
+        say(
+            context,
+            "A model is configured already. It learns from conversations unless induction.episodes or .ended is \
+             false.",
+        );
     }
     let author = author(args.target.client).filter(|_| !report.configured && !args.no_reflect);
     let Some(client) = author else { return Ok(Some(report)) };
     let author = client.name();
     let terms = format!(
-        "\nReflection: {author} can read a redacted digest of each finished conversation, with the project's \
-         instruction files, and write the lessons that the agent did not. This covers every client and project on this \
-         machine, the gateway and the SDK.\nCost, on your own login: {}.",
+        "\nLearning from conversations: {author} can read a redacted digest of each finished conversation, with the \
+         project's instruction files, and write the lessons that the agent did not. This covers every client and \
+         project on this machine, the gateway and the SDK.\n\
+         Cost, on your own login: {}.",
         report.cost
     );
     say(context, &terms);
@@ -95,8 +100,8 @@ pub(super) fn offer(args: &InstallArgs, context: &mut Context) -> ApiResult<Opti
         return Ok(Some(report));
     }
     let may_ask = is_interactive(context) && !context.out.is_json();
-    if !(args.reflect || may_ask && confirm(context, "Turn reflection on?")?) {
-        say(context, "Reflection is off. To turn it on, repeat this command with --reflect.");
+    if !(args.reflect || may_ask && confirm(context, "Learn from conversations?")?) {
+        say(context, "Learning from conversations is off. To turn it on, repeat this command with --reflect.");
         return Ok(Some(report));
     }
     // `ended` would also have every recorded run judged, which the user has not agreed to.
@@ -113,12 +118,15 @@ pub(super) fn offer(args: &InstallArgs, context: &mut Context) -> ApiResult<Opti
     say(
         context,
         &format!(
-            "Reflection is on. To turn it off, set 'episodes = false' in {}, and drop what is queued with 'folklore jobs'.",
+            "Learning from conversations is on. To turn it off, set 'episodes = false' in {}, and drop what is queued \
+             with 'folklore jobs'.",
             path.display()
         ),
     );
     if detach::is_active(&home).unwrap_or(false) {
-        context.out.note("folklore: the running daemon reflects once it has restarted: run 'folklore down'");
+        context
+            .out
+            .note("folklore: the running daemon learns from conversations once it has restarted: run 'folklore down'");
     }
     Ok(Some(report))
 }

@@ -36,7 +36,7 @@ pub(super) fn write_hooks(target: &Target, context: &mut Context) -> ApiResult<u
 
 /// Points the checkout's committed hooks at the local home, and returns their clients. No tracked file changes.
 pub(in crate::cli) fn enable_committed_hooks(root: &Path, context: &Context) -> ApiResult<Vec<Agent>> {
-    let data = locate("the home", std::path::absolute(context.data()?))?;
+    let data = locate("the data directory", std::path::absolute(context.data()?))?;
     let setup = Setup::of_sandbox(data);
     let mut clients = Vec::new();
     for &client in Agent::value_variants().iter().filter(|client| has_portable_hooks(**client, root)) {

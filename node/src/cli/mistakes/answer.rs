@@ -12,7 +12,7 @@ use crate::{
 pub(super) struct AnswerArgs {
     /// The question's id, as 'mistakes' shows it at the site of its run
     id: String,
-    /// 'yes' gives agents the held change, and 'no' drops it for good. Other words become a correction of the run
+    /// 'yes' gives agents the pending change, and 'no' drops it for good. Other words become a correction of the run
     #[arg(required = true, value_name = "yes|no|WORDS")]
     answer: Vec<String>,
 }
@@ -29,13 +29,13 @@ pub(super) async fn run(args: AnswerArgs, context: &mut Context) -> ApiResult<u8
 fn describe(answered: &AnsweredQuestion) -> String {
     let mut lines = vec![format!("Closed question {}.", answered.id)];
     for lesson in &answered.released {
-        lines.push(format!("The held change is now in lesson {}.", short_id(lesson)));
+        lines.push(format!("The pending change is now in lesson {}.", short_id(lesson)));
     }
     if answered.withdrawn > 0 {
-        lines.push("The held change is dropped.".to_owned());
+        lines.push("The pending change is dropped.".to_owned());
     }
     if answered.corrected {
-        lines.push("The writer reads the run again, with your answer as a correction.".to_owned());
+        lines.push("The learning model reads the run again, with your answer as a correction.".to_owned());
     }
     lines.dedup();
     lines.join("\n")

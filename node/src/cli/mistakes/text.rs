@@ -5,7 +5,8 @@ use crate::{
     cli::words::{ago, author, count, indent, len, one_line, short_id, short_node, table},
 };
 
-const NONE_KNOWN: &str = "No mistake is known. One is listed once the writer has read a failed run or its feedback.";
+const NONE_KNOWN: &str =
+    "No mistake is known. One is listed once the learning model has read a failed run or its feedback.";
 const CAVEAT: &str = "A mistake is only seen in a run that someone reviews, so the other runs may have made it too.";
 /// The lines of a fix in the list. The details have them all.
 const LISTED_FIX_LINES: usize = 2;
@@ -65,7 +66,7 @@ fn heading(report: &MistakesReport) -> String {
     for (state, words) in [
         (MistakeState::CameBack, "came back despite the fix"),
         (MistakeState::Unfixed, "without a fix"),
-        (MistakeState::FixHeld, "with a fix that waits for approval"),
+        (MistakeState::FixHeld, "with a fix that is pending review"),
         (MistakeState::CameBackWithoutFix, "came back where the fix was missing"),
         (MistakeState::NotSeenSince, "not seen since the fix"),
     ] {
@@ -133,7 +134,7 @@ fn verdict(mistake: &MistakeInfo) -> String {
         MistakeState::FixHeld if mistake.fixes.is_empty() => {
             "Its fix waits for the answer to a question at this site.".to_owned()
         }
-        MistakeState::FixHeld => "Its fix waits for approval at this site: see 'folklore review'.".to_owned(),
+        MistakeState::FixHeld => "Its fix is pending review at this site: see 'folklore review'.".to_owned(),
         MistakeState::NotSeenSince => format!("Not seen since. {exposure}"),
         MistakeState::CameBackWithoutFix => format!("Came back in {without_fix} that lacked the fix. {exposure}"),
         MistakeState::CameBack if came_back_without_fix > 0 => {
@@ -144,7 +145,7 @@ fn verdict(mistake: &MistakeInfo) -> String {
 }
 
 fn fix_details(fix: &MistakeFix) -> String {
-    let held = if fix.held { ", which waits for approval" } else { "" };
+    let held = if fix.held { ", which is pending review" } else { "" };
     let lines = if fix.lines.is_empty() { fix.content.clone() } else { fix.lines.join("\n") };
     format!("Fix, in {}{held} (folklore show {}):\n{}", quoted(&fix.title), short_id(&fix.id), indent(&lines, "  > "))
 }
@@ -171,8 +172,8 @@ fn question(question: &Question) -> String {
     let agent = question.agent.as_ref().map(|name| format!("{}, ", one_line(name))).unwrap_or_default();
     let mut lines = vec![format!("{} ({agent}{})", quoted(&question.text), ago(Some(question.asked_ms)))];
     for held in &question.held {
-        lines.push(format!("  Waits for a yes:\n{}", indent(&held.text, "  > ")));
-        lines.push(format!("  It waits because {}.", one_line(&held.reason)));
+        lines.push(format!("  Pending your yes:\n{}", indent(&held.text, "  > ")));
+        lines.push(format!("  It is pending review because {}.", one_line(&held.reason)));
     }
     let answers = if question.needs_words { "no|WORDS" } else { "yes|no|WORDS" };
     lines.push(format!("  To answer: folklore mistakes answer {} {answers}", question.id));

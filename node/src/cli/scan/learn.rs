@@ -252,7 +252,7 @@ impl Learned {
         let mut text = format!("Learned {} from {}.", count(self.lessons, "lesson"), count(self.runs, "new run"));
         if self.queued > 0 {
             text += &format!(
-                " {} is reflecting on them in {}: see 'folklore jobs'.",
+                " {} is learning from them in {}: see 'folklore jobs'.",
                 self.author,
                 count(self.queued, "call")
             );

@@ -87,7 +87,7 @@ fn text(Report { playbook, delivered }: &Report, out: Option<&Path>) -> String {
     let next = match (*curates, *delivered) {
         (true, true) => return shared,
         (false, true) if added + replaced == 0 => return shared,
-        (false, true) => "Its curators will find the new parts in 'folklore review'.".to_owned(),
+        (false, true) => "Its moderators will find the new entries in 'folklore review'.".to_owned(),
         (true, false) if remote.is_none() => {
             format!("The bank's peers get it. To keep the bank in a repository: folklore bank publish {name} GIT_URL")
         }

@@ -88,11 +88,11 @@ fn headline(RuleChange { id, kind, writing, replaces, restores, status, unapprov
         WriterKind::Import => "an import",
         WriterKind::Folklore => "Folklore",
         WriterKind::Grade => "a grade",
-        WriterKind::Unknown => "an unknown writer",
+        WriterKind::Unknown => "an unknown author",
     };
     let status = match status {
         VersionStatus::Current => " (current)",
-        VersionStatus::Waiting => " (waiting)",
+        VersionStatus::Waiting => " (pending review)",
         VersionStatus::Past if *unapproved => " (never approved)",
         VersionStatus::Past => "",
     };

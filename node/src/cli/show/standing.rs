@@ -12,9 +12,11 @@ pub(super) fn state(lesson: &ShowResponse) -> String {
     let id = short_id(&lesson.lesson.id);
     let state = match (standing.state, &lesson.held) {
         (LessonState::Withdrawn, _) => "It is withdrawn, so it is never recalled.".to_owned(),
-        (_, Some(danger)) => format!("It is held, because it {danger}. Agents get it after 'folklore approve {id}'."),
-        _ if is_stopped(lesson) => "It is stopped: no agent gets it, because graded runs show that it hurts.".into(),
-        _ if is_suspended(lesson) => "It is suspended: new runs do not get it, because it keeps failing.".into(),
+        (_, Some(danger)) => {
+            format!("It is pending review, because it {danger}. Agents get it after 'folklore approve {id}'.")
+        }
+        _ if is_stopped(lesson) => "It is disabled: no agent gets it, because graded runs show that it hurts.".into(),
+        _ if is_suspended(lesson) => "It is disabled: new runs do not get it, because it keeps failing.".into(),
         (LessonState::Trusted, _) => "It is trusted.".to_owned(),
         (LessonState::Unproven, _) => "It is unproven, so it ranks below trusted lessons.".to_owned(),
         (LessonState::Disputed, _) => "It is disputed, so it ranks lower and is never injected.".to_owned(),
@@ -60,17 +62,17 @@ pub(super) fn explanation(why: &TrustExplanation, lesson: &ShowResponse) -> Stri
         None if why.injectable => None,
         None if lesson.replaced_by.is_some() => Some("a correction replaces it".to_owned()),
         None if is_suspended(lesson) => Some("it keeps failing".to_owned()),
-        None if is_stopped(lesson) => Some("its results have stopped it".to_owned()),
+        None if is_stopped(lesson) => Some("its results have disabled it".to_owned()),
         None => Some(match lesson.standing.state {
             LessonState::Trusted | LessonState::Unproven => {
-                "it needs the backing of this node, a curator or a trusted member".to_owned()
+                "it needs the backing of this node, a moderator or a trusted member".to_owned()
             }
             state => format!("it is {}", state.as_str()),
         }),
     };
     let injection = match refusal {
-        Some(cause) => format!("Agents are not given it, because {cause}."),
-        None => "Agents can be given it automatically.".to_owned(),
+        Some(cause) => format!("It is not added to prompts, because {cause}."),
+        None => "It can be added to prompts automatically.".to_owned(),
     };
     let mut votes: Vec<_> = why.votes.iter().map(|it| vote(it, lesson)).collect();
     if why.total_votes > votes.len() {

@@ -16,7 +16,7 @@ pub(super) fn sections(agents: &[AgentStats], has_prices: bool, period: &str) ->
     if agents.is_empty() {
         return Vec::new();
     }
-    let mut rows = vec![header("agent", "writer's tokens")];
+    let mut rows = vec![header("agent", "learning tokens")];
     if has_prices {
         rows[0].push("cost".to_owned());
     }
@@ -54,7 +54,7 @@ fn notes(agents: &[&AgentStats]) -> Vec<String> {
         notes.push("~ includes estimates".to_owned());
     }
     if agents.iter().any(|agent| agent.control.is_some()) {
-        notes.push("The writer's tokens are for each run outside the control group.".to_owned());
+        notes.push("The learning model's tokens are for each run outside the control group.".to_owned());
     }
     let unanswered = agents.iter().map(|agent| agent.unanswered_runs).sum();
     if unanswered > 0 {

@@ -61,7 +61,7 @@ fn cost_rows(cost: &CostComparison) -> Vec<Vec<String>> {
             None => measure_row(&format!("weighted tokens each{remark}"), &cost.weighted_tokens, 1.0, 0),
         },
         measure_row(&format!("net tokens each{remark}"), &cost.net_tokens, 1.0, 0),
-        vec!["  the writer's".into(), format!("{writer:.0}"), "0".into(), format!("{writer:+.0}")],
+        vec!["  the learning model's".into(), format!("{writer:.0}"), "0".into(), format!("{writer:+.0}")],
         measure_row("  the agent's", &cost.tokens, 1.0, 0),
         measure_row("    cached input", &cost.cached_input_tokens, 1.0, 0),
         measure_row("    cache writes", &cost.cache_write_tokens, 1.0, 0),

@@ -6,8 +6,8 @@ use crate::{
     config::settings::priced_name,
 };
 
-const PRICES_HINT: &str = "To see money, give each model `input` and `output` under [prices.\"MODEL\"] in the home's \
-                           folklore.toml, in dollars for a million tokens, and restart the daemon.";
+const PRICES_HINT: &str = "To see money, give each model `input` and `output` under [prices.\"MODEL\"] in the data \
+                           directory's folklore.toml, in dollars for a million tokens, and restart the daemon.";
 
 pub(super) fn sections(stats: &Stats, period: &str) -> Vec<String> {
     if stats.models.is_empty() {
@@ -63,7 +63,7 @@ fn saving_row(Saving { dollars, conversations }: &Saving) -> Vec<String> {
     let verb = if dollars.estimate < 0.0 { "lost" } else { "saved" };
     let chance = if dollars.low <= 0.0 && dollars.high >= 0.0 { ", so it may be chance" } else { "" };
     let text = format!(
-        "{verb} in {} with lessons, after the writer's cost (95% interval of the saving: {} to {}{chance})",
+        "{verb} in {} with lessons, after the learning model's cost (95% interval of the saving: {} to {}{chance})",
         count(*conversations, "conversation"),
         signed_dollar_text(dollars.low),
         signed_dollar_text(dollars.high)

@@ -47,7 +47,7 @@ pub(in crate::cli) struct JoinArgs {
     /// Join nothing, and stop conversations from inviting you to this team
     #[arg(long, conflicts_with = "ci")]
     pub(super) dismiss: bool,
-    /// The repository has moved without the team's mailbox: push all the team's lessons to its new place
+    /// The repository has moved without the team's mailbox: push all the team's lessons to its new location
     #[arg(long = "move", conflicts_with_all = ["ci", "dismiss"])]
     moved: bool,
     #[command(flatten)]
@@ -232,7 +232,9 @@ async fn enter(
 /// Returns the names of their clients. After a failure, the hooks still find a home that is in its default place.
 fn enable_committed_hooks(project: &Project, context: &mut Context) -> Vec<&'static str> {
     let clients = install::enable_committed_hooks(&project.root, context).unwrap_or_else(|error| {
-        context.out.note(&format!("folklore: warning: the repository's hooks may not find this home: {error}"));
+        context
+            .out
+            .note(&format!("folklore: warning: the repository's hooks may not find this data directory: {error}"));
         Vec::new()
     });
     if !clients.is_empty() && folklore_os::process::find_program("folklore").is_none() {

@@ -76,12 +76,15 @@ impl Args for UpArgs {
 
 fn process() -> [Arg; 5] {
     [
-        file("config", "config").help("Configuration file [default: $FOLKLORE_CONFIG, or folklore.toml in the home]"),
+        file("config", "config")
+            .help("Configuration file [default: $FOLKLORE_CONFIG, or folklore.toml in the data directory]"),
         value("log.format", "log-format", "FORMAT")
             .value_parser(LOG_FORMATS)
             .help("Format of the log on stderr [default: text]"),
-        switch("detach", "detach")
-            .help("Run in the background, logging to daemon.log in the home, and return once the daemon answers"),
+        switch("detach", "detach").help(
+            "Run in the background, logging to daemon.log in the data directory, and return once the daemon \
+                 answers",
+        ),
         switch("background", "background").hide(true).conflicts_with("detach"),
         switch("service", "service").hide(true).conflicts_with_all(["detach", "background"]),
     ]
@@ -108,7 +111,8 @@ fn network() -> [Arg; 11] {
         switch("network.introduce", "no-introductions")
             .help("Disable peer exchange: do not share members' addresses or dial addresses learned from peers"),
         file("network.psk", "psk").help(
-            "Pre-shared key file for a private network; disables QUIC [default: swarm.key in the home, if present]",
+            "Pre-shared key file for a private network; disables QUIC [default: swarm.key in the data directory, if \
+             present]",
         ),
         switch("network.quic", "no-quic").help("Use TCP only"),
         value("network.http", "http", "ADDR")
@@ -169,9 +173,11 @@ fn induction() -> [Arg; 4] {
              (without a model, the client). Their key is read from --induce-key-file, or else from FOLKLORE_LLM_KEY, \
              OPENAI_API_KEY, GEMINI_API_KEY or ANTHROPIC_API_KEY",
         ),
-        value("induction.url", "induce-url", "URL").help("Base URL of the induction service [default: the provider's]"),
-        value("induction.model", "induce-model", "MODEL").help("Name of the induction model"),
-        file("induction.key_file", "induce-key-file").help("File containing only the induction service's API key"),
+        value("induction.url", "induce-url", "URL")
+            .help("Base URL of the learning model's service [default: the provider's]"),
+        value("induction.model", "induce-model", "MODEL").help("Name of the learning model"),
+        file("induction.key_file", "induce-key-file")
+            .help("File containing only the API key of the learning model's service"),
     ]
 }
 

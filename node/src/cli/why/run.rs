@@ -94,7 +94,7 @@ pub(super) fn model(run: &RunReport) -> String {
             To add one: folklore fleet set --model NAME --upstream URL"
             .to_owned(),
         (Some(model), _) if run.awaits_runs => {
-            format!("{model} will read the run together with further ones.\nTo do so now: folklore jobs retry attempts")
+            format!("{model} will read the run together with further ones.\nTo do so now: folklore learn --now")
         }
         (Some(model), None) => format!("{model} gets the run once it has ended."),
         (Some(model), Some(_)) if run.was_read => format!("{model} has read this run."),
@@ -122,8 +122,8 @@ fn job(job: &JobView, queue_error: Option<&str>) -> String {
     let service = &job.service;
     let (state, problem) = match job.state {
         JobState::Running => (format!("is running: {service} reads the run"), None),
-        JobState::Waiting => (format!("is waiting for {service}"), queue_error),
-        JobState::Held => ("is held".to_owned(), Some("the budget of its import is spent")),
+        JobState::Waiting => (format!("is queued for {service}"), queue_error),
+        JobState::Held => ("is paused".to_owned(), Some("the budget of its import is spent")),
         JobState::Failed => (format!("for {service} has failed"), job.reason.as_deref()),
     };
     let Some(problem) = problem else { return format!("Job {id} {state}.") };
@@ -142,11 +142,11 @@ fn job(job: &JobView, queue_error: Option<&str>) -> String {
 pub(super) fn learned(run: &RunReport, mut lessons: Vec<String>) -> String {
     if run.waiting_lessons > 0 {
         lessons.push(format!(
-            "{} for your decision, because redaction would take an essential word: see 'folklore review'.",
+            "{} pending review, because redaction would take an essential word: see 'folklore review'.",
             if run.waiting_lessons == 1 {
-                "1 lesson waits".into()
+                "1 lesson is".into()
             } else {
-                format!("{} lessons wait", run.waiting_lessons)
+                format!("{} lessons are", run.waiting_lessons)
             }
         ));
     }

@@ -18,10 +18,13 @@ pub(super) const CORRECT_OR_REMOVE: &str = "correct the file or remove it";
 #[derive(Debug, thiserror::Error)]
 pub enum HomeError {
     /// The directory holds no home.
-    #[error("there is no folklore home in {}: make one with 'folklore init --data {}'", .0.display(), .0.display())]
+    #[error(
+        "there is no folklore data directory in {dir}: make one with 'folklore init --data {dir}'",
+        dir = .0.display()
+    )]
     NotMade(PathBuf),
     /// Neither `--data` nor the environment names a directory.
-    #[error("cannot determine the home directory: specify one with --data DIR")]
+    #[error("cannot determine the data directory: specify one with --data DIR")]
     NoPlace,
     /// A file system error, or [`io::ErrorKind::Unsupported`] for a home written by a newer version.
     #[error("{}: {source}{}", .path.display(), remedy(.source))]
@@ -64,7 +67,7 @@ pub enum HomeError {
         rule: &'static str,
     },
     /// Too many banks are joined.
-    #[error("this home has reached the limit of {MAX_TICKETS} joined banks")]
+    #[error("this node has reached the limit of {MAX_TICKETS} joined banks")]
     TooManyTickets,
 }
 
@@ -90,9 +93,10 @@ impl From<HomeError> for ApiError {
 fn remedy(error: &io::Error) -> &'static str {
     match error.kind() {
         io::ErrorKind::PermissionDenied => {
-            ": run this as the user who owns the home, give this user read and write access to it, or name another with --data"
+            ": run this as the user who owns the data directory, give this user read and write access to it, or name \
+             another with --data"
         }
-        io::ErrorKind::ReadOnlyFilesystem => ": mount it writable, or name another home with --data",
+        io::ErrorKind::ReadOnlyFilesystem => ": mount it writable, or name another data directory with --data",
         io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => ": free some space and try again; nothing is lost",
         _ => "",
     }

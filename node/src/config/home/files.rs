@@ -245,7 +245,7 @@ pub(crate) const FILES: &[HomeFile] = &[
         &["hooks/spool", "hooks/spool-newer", "hooks/outbox-*"],
         Document,
         Separate,
-        "events that wait for a daemon",
+        "events that are queued for a daemon",
     )
     .erased_by("`runs drop`")
     .expires("when delivered"),
@@ -261,7 +261,7 @@ pub(crate) const FILES: &[HomeFile] = &[
         "the rules and playbooks that gateways give while their daemon is away",
     )
     .erased_by("`remove`, `forget`, `runs drop`")
-    .expires("when one of its lessons is no longer given"),
+    .expires("when one of its lessons is no longer added to prompts"),
     copied(&["hooks/traces"], Document, Separate, "OpenTelemetry traces that wait for their last spans")
         .erased_by("`runs drop`")
         .expires("when they become conversations"),
@@ -284,18 +284,18 @@ pub(crate) const FILES: &[HomeFile] = &[
     copied(&["hooks/pins.json"], Document, Absent, "ids of pinned lessons"),
     copied(&["hooks/approved", "hooks/unannounced"], Unchecked, Absent, "ids of approved and new lessons"),
     copied(&["hooks/refused"], Unchecked, Absent, "ids of lessons that you hold or have declined at this site"),
-    copied(&["hooks/retried"], Unchecked, Absent, "the suspended routines that you have offered for another try"),
+    copied(&["hooks/retried"], Unchecked, Absent, "the disabled routines that you have offered for another try"),
     copied(
         &["hooks/taught-by-agent", "hooks/announced-held"],
         Unchecked,
         Absent,
-        "ids of agents' lessons, and of reported held ones",
+        "ids of agents' lessons, and of those that were reported as pending review",
     ),
     copied(
         &["hooks/findings.jsonl"],
         AppendedLog,
         Absent,
-        "ids of the lessons that were held, or that a model has judged",
+        "ids of the lessons that were pending review, or have had a model's safety check",
     ),
     copied(&["hooks/team-invitations"], Unchecked, Absent, "how often you were invited to each team"),
     copied(&["hooks/control.jsonl"], Log, Absent, "the control group's counts and costs")
@@ -346,7 +346,7 @@ pub(crate) const FILES: &[HomeFile] = &[
         &["episodes/digests"],
         Document,
         ErasedBy(Eraser::LessonWriter),
-        "the inputs of the writer's jobs: grades, and steps only where their run is not stored",
+        "the inputs of the learning model's jobs: grades, and steps only where their run is not stored",
     )
     .erased_by("`runs drop`, `import --undo`")
     .expires("with their job"),
@@ -379,14 +379,14 @@ pub(crate) const FILES: &[HomeFile] = &[
         &["episodes/waiting", "episodes/questions"],
         Document,
         ErasedBy(Eraser::WaitingLessons),
-        "lessons that wait in `review`, with the words that redaction would take, and questions about feedback",
+        "lessons that are pending in `review`, with the words that redaction would take, and questions about feedback",
     )
     .erased_by("`forget`, `runs drop`, `import --undo`"),
     copied(
         &["episodes/discarded"],
         Document,
         ErasedBy(Eraser::WaitingLessons),
-        "rules and lines that were discarded in `review`, which the writer may not offer again",
+        "rules and lines that were discarded in `review`, which the learning model may not offer again",
     )
     .erased_by("`runs drop`, `import --undo`")
     .expires("the oldest, when full"),
@@ -440,7 +440,7 @@ pub(crate) const FILES: &[HomeFile] = &[
         &["replaced-*"],
         Unchecked,
         Separate,
-        "the home that `restore --force` replaced; erasures fail until you delete it",
+        "the data directory that `restore --force` replaced; erasures fail until you delete it",
     ),
 ];
 

@@ -64,7 +64,8 @@ struct Layout {
 /// Carried by [`HomeError::Io`], because a new variant would break exhaustive matches in other crates.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "a newer version wrote this home (layout {0}, this build reads up to {COMPRESSED_LAYOUT}): upgrade folklore to open it"
+    "a newer version wrote this data directory (layout {0}, this build reads up to {COMPRESSED_LAYOUT}): upgrade \
+     folklore to open it"
 )]
 struct UpgradeRequired(u32);
 

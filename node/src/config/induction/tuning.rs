@@ -50,8 +50,9 @@ impl InductionSettings {
 }
 
 section! {
-    /// The model that [reflects on conversations and learns from runs](../concepts/learning.md#lessons-from-a-model). A
-    /// server counts as *self-hosted* if its URL is `http://` or on loopback.
+    /// The learning model, which [writes lessons from conversations and
+    /// runs](../concepts/learning.md#lessons-from-a-model). A server counts as *self-hosted* if its URL is `http://` or
+    /// on loopback.
     #[derive(Debug, Clone, Deserialize)]
     #[serde(default)]
     pub(crate) struct Tuning {
@@ -68,24 +69,24 @@ section! {
         /// daemon's environment.
         #[setting(tied_to = &["provider", "url"])]
         key_file: Option<PathBuf>,
-        /// Induce lessons from runs that are finished with `end`.
+        /// Learn from runs that are finished with `end`.
         #[setting(shown_default = DEFAULT_ENDED)]
         ended: Option<bool>,
-        /// Reflect on this node's conversations and runs. The default is the value of `ended`.
+        /// Learn from this node's conversations and runs. The default is the value of `ended`.
         episodes: Option<bool>,
-        /// The graded runs of an agent that the model reads together, up to 200. A
-        /// [rare call](../concepts/rules.md#when-it-is-called) reads more. Above 1, it works out
+        /// The batch size: how many graded runs of an agent the model reads together, up to 200. A [rare
+        /// call](../concepts/rules.md#when-it-is-called) reads more. Above 1, it works out
         /// [rules](../concepts/rules.md), gets the system prompt's fixed text, and merges other sites' rules. The first
         /// `fleet init` or `fleet join` sets 100, and so does the `fleet` command that adds a site's first model.
         #[setting(shown_default = 1)]
         pub(crate) window: Option<usize>,
-        /// Keep a [playbook](../concepts/playbook.md) for each of a fleet's agents with tools, and give it to every run.
-        /// The site then keeps such runs even without a grade, and the model is sent them with the tools' definitions.
-        /// It needs a `window` above 1. The first `fleet init` or `fleet join` sets it.
+        /// Keep a [playbook](../concepts/playbook.md) for each of a fleet's agents with tools, and add it to the prompt
+        /// of every run. The site then keeps such runs even without a grade, and the model is sent them with the tools'
+        /// definitions. It needs a `window` above 1. The first `fleet init` or `fleet join` sets it.
         #[setting(shown_default = false)]
         pub(crate) playbook: Option<bool>,
-        /// After an unanswered request for a lesson, a conversation that is idle for this many seconds is reflected on
-        /// at once.
+        /// After an unanswered request for a lesson, a conversation that is idle for this many seconds goes to the
+        /// learning model at once.
         #[setting(shown_default = DEFAULT_EPISODE_WAIT_S)]
         episode_wait_s: Option<u32>,
         /// Let a client use the API key in the daemon's environment instead of its own login.
@@ -99,7 +100,8 @@ section! {
         /// runs, you must set this key yourself.
         #[setting(shown_default = DEFAULT_JUDGE)]
         judge: Option<bool>,
-        /// Let the model judge the lessons of other nodes, and [hold](../concepts/security.md#dangerous-lessons) dangerous ones.
+        /// Let the model make a safety check of other nodes' lessons, so that [dangerous
+        /// ones](../concepts/security.md#dangerous-lessons) are pending review.
         #[setting(shown_default = true)]
         pub(crate) screen: Option<bool>,
         /// Also extract procedures.

@@ -24,7 +24,7 @@ section! {
     #[derive(Deserialize)]
     #[serde(default)]
     pub(crate) struct BankSettings {
-        /// The name of the node's own bank, if `up` creates the home.
+        /// The name of the node's own bank, if `up` creates the data directory.
         pub name: String = DEFAULT_BANK_NAME.into(),
         /// The ticket of a bank to join at start.
         #[setting(kind = Kind::Secret, tied_to = &["ticket_file"])]
@@ -37,11 +37,11 @@ section! {
         /// The copies that each [shard](../guides/query-only.md#replace-a-holder) should have. With fewer, `doctor`
         /// fails on the bank's holders.
         pub shard_copies: u64 = 2,
-        /// Give agents the held lessons that a [curator has approved](../concepts/banks.md#pins-and-approvals), in every
-        /// private bank of this node. The `fleet` commands set it in a home that they create.
+        /// Give agents the pending lessons that a [moderator has approved](../concepts/banks.md#pins-and-approvals), in
+        /// every private bank of this node. The `fleet` commands set it in a data directory that they create.
         pub accept_approvals: bool,
         /// In public banks too, publish how often runs passed with each lesson, rate the fixes that agents apply, and
-        /// take part in [trials](../concepts/results.md). Anyone can read these counts and ratings.
+        /// take part in [A/B tests](../concepts/results.md). Anyone can read these counts and ratings.
         pub share_results: bool,
     }
 }
@@ -61,7 +61,7 @@ section! {
 }
 
 section! {
-    /// The daemon logs to stderr. A background daemon logs to `daemon.log` in the home.
+    /// The daemon logs to stderr. A background daemon logs to `daemon.log` in the data directory.
     #[derive(Deserialize)]
     #[serde(default)]
     pub(crate) struct LogSettings {
@@ -181,8 +181,8 @@ section! {
     #[derive(Deserialize)]
     #[serde(default)]
     pub(crate) struct RecallSettings {
-        /// [Re-rank](../guides/models.md#re-ranking) the best hits with a small transformer, which is downloaded
-        /// once. By default this is on, except in a home that release 0.1.1 or an earlier one made.
+        /// [Re-rank](../guides/models.md#re-ranking) the best hits with a small transformer, which is downloaded once.
+        /// By default this is on, except in a data directory that release 0.1.1 or an earlier one made.
         pub rerank: Option<bool>,
         /// A bank with more lessons is not embedded for re-ranking, and keeps the built-in embedder's order.
         pub rerank_max_lessons: usize = folklore_store::catalogue::DEFAULT_RERANKED_LESSONS,

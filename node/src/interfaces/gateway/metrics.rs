@@ -69,7 +69,7 @@ impl Metrics {
         registry.register("daemon_up", "Whether the daemon answers", flag(daemon != DaemonState::Unreachable));
         registry.register("daemon_ready", "Whether the daemon can record runs", flag(daemon == DaemonState::Ready));
         registry.register("draining", "Whether the gateway was told to stop", flag(is_draining));
-        registry.register("queued", "Deliveries that wait for the daemon", ConstGauge::new(queued as i64));
+        registry.register("queued", "Deliveries that are queued for the daemon", ConstGauge::new(queued as i64));
         registry.register("open_requests", "Requests under way, including streams", self.open_requests.clone());
         registry.register("responses", "Responses to calls, by HTTP status", self.responses.clone());
         registry.register("response_seconds", "Time until a response begins", self.response_seconds.clone());

@@ -47,7 +47,7 @@ use crate::{
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// How much of the upstream's error the gateway quotes in its own.
 const MAX_QUOTED_BYTES: usize = 500;
-const NO_AUTHOR: &str = "no model reflects on conversations, so only errors that the extractor recognises become \
+const NO_AUTHOR: &str = "no model learns from conversations, so only errors that the extractor recognises become \
                          lessons: run 'folklore fleet set --model NAME --upstream URL' on the daemon's machine, or \
                          pass --induce";
 

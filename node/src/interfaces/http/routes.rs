@@ -219,9 +219,9 @@ fn runs() -> Vec<Route> {
         post_async("/v1/hook/why", ReadConversations, "Explain a conversation or a run", why),
         get("/v1/hook/held", InspectNode, "List dangerous lessons", |s| s.conversations.approvals.list())
             .watch_reads(true),
-        post("/v1/review/discard", Approve, "Discard a lesson or a line that waits on this node", discard)
+        post("/v1/review/discard", Approve, "Discard a lesson or a line that is pending review on this node", discard)
             .environments(ProductionOnly),
-        post("/v1/hook/approve", Approve, "Approve a held lesson", |s, q: crate::recall::ApproveRequest| {
+        post("/v1/hook/approve", Approve, "Approve a pending lesson", |s, q: crate::recall::ApproveRequest| {
             if let Some(stored) = s.waiting.approve(&q)? {
                 return Ok(stored);
             }
@@ -258,7 +258,7 @@ fn learning() -> Vec<Route> {
         })
         .environments(ProductionOnly),
         post_async("/v1/induce", WriteLessons, "Extract lessons from runs", induce).environments(Within),
-        post_async("/v1/induce/answer", WriteLessons, "Submit a model's answer to an induction prompt", induce_answer)
+        post_async("/v1/induce/answer", WriteLessons, "Submit a model's answer to a learning prompt", induce_answer)
             .body_limit(MAX_ANSWER_BODY_BYTES)
             .environments(Within),
         get("/v1/mistakes/questions", ReadConversations, "List this site's open questions about feedback", |s| {
@@ -412,7 +412,7 @@ fn dashboard() -> Vec<Route> {
         post("/v1/stats/scanned", ManageNode, "Count the errors that a scan found", count_scanned)
             .body_limit(MAX_SCANNED_BODY_BYTES)
             .environments(ProductionOnly),
-        post_async("/v1/search", ReadBank, "Recall without counting the hits as given", search)
+        post_async("/v1/search", ReadBank, "Recall without counting the hits as added to a prompt", search)
             .body_limit(MAX_RECALL_BODY_BYTES)
             .environments(Within),
         post("/v1/list/recent", ReadBank, "List lessons, newest first", |s, q| s.lessons.newest(q)),
@@ -588,7 +588,7 @@ async fn why(s: Authorized, request: api::WhyRequest) -> ApiResult<api::WhyRespo
 fn discard(s: &Authorized, request: api::WaitingLessonId) -> ApiResult<api::WaitingLessonId> {
     match s.waiting.discard(&request.id)? {
         Some(discarded) => Ok(api::WaitingLessonId { id: discarded.id }),
-        None => Err(api::ApiError::not_found("no such lesson waits: see 'folklore review'")),
+        None => Err(api::ApiError::not_found("no such lesson is pending review: see 'folklore review'")),
     }
 }
 
@@ -633,7 +633,7 @@ fn import_folder(s: &Authorized, folder: api::RuleFolder) -> ApiResult<api::Fold
 /// Returns a warning if that fails.
 fn erase_copies(s: &Authorized) -> Option<String> {
     let error = s.conversations.erase_copies().err()?;
-    Some(format!("the text may still be in a gateway's receipts or a waiting lesson: {error}"))
+    Some(format!("the text may still be in a gateway's receipts or a lesson that is pending review: {error}"))
 }
 
 /// Holds back the `response` to a request that withdraws lessons until a sandbox's lesson files show that.

@@ -40,7 +40,7 @@ const QUEUED_CHUNKS: usize = 4;
 const STALL_TIMEOUT: Duration = Duration::from_secs(120);
 
 pub(super) fn routes() -> Vec<Route> {
-    let back_up = "Download a backup of the home, including its private key";
+    let back_up = "Download a backup of the data directory, including its private key";
     let (lines, report) = (Content::of::<api::ExportLine>(NDJSON), Content::json::<api::BundleReport>());
     vec![
         streamed("/v1/export", ReadBank, "Export lessons", lines, |s, call| export(s, call).boxed())

@@ -18,8 +18,8 @@ pub(crate) enum IngestError {
     #[error("the policy of bank '{0}' refuses this write: {1}")]
     Forbidden(String, Denial),
     #[error(
-        "changes to bank '{bank}' need approval, so a write token cannot {action}. Ask a curator, or use a token from \
-         'folklore token create NAME --scope admin'"
+        "changes to bank '{bank}' need approval, so a write token cannot {action}. Ask a moderator, or use a token \
+         from 'folklore token create NAME --scope admin'"
     )]
     NeedsAdminToken { bank: String, action: &'static str },
     #[error("a write token cannot write a routine. Use a token from 'folklore token create NAME --scope admin'")]
@@ -40,11 +40,11 @@ pub(crate) enum IngestError {
     ImportHistory(#[from] FileError),
     #[error("cannot count the run for its lessons: {0}")]
     Ledger(FileError),
-    #[error("cannot use the lessons that wait for review: {0}")]
+    #[error("cannot use the lessons that are pending review: {0}")]
     Waiting(FileError),
     #[error("cannot keep the case for precedents: {0}")]
     Case(FileError),
-    #[error("{0} lessons wait for review already: decide on them with 'folklore review', then retry the job")]
+    #[error("{0} lessons are pending review already: decide on them with 'folklore review', then retry the job")]
     TooManyWaiting(usize),
     #[error(
         "not stored, because the lesson may identify a customer: say it without contact details, and without {0:?}"

@@ -48,7 +48,7 @@ impl Backend {
     fn model(provider: &str, model: &api::ModelRequest, configured: &InductionOptions) -> ApiResult<Self> {
         if !PROVIDERS.contains(&provider) {
             return Err(ApiError::bad_request(format!(
-                "no induction backend is called '{}': choose {EXTRACTIVE}, {AGENT}, {} or none",
+                "no learning backend is called '{}': choose {EXTRACTIVE}, {AGENT}, {} or none",
                 brief(provider),
                 PROVIDERS.join(", ")
             )));

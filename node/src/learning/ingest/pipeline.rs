@@ -108,7 +108,8 @@ impl Report {
 }
 
 const WRONG_TRACE: &str = "the reasoning trace is labelled as wrong";
-const UNJUDGED: &str = "it has no outcome label and judging is off, so the model only reflects on it, unless it is trivial: see --outcomes";
+const UNJUDGED: &str = "it has no outcome label and judging is off, so the model reads it without an \
+    outcome, unless it is trivial: see --outcomes";
 
 /// A series of atomic writes to one bank. Runs passed to it must already be sanitized.
 pub(crate) struct Pipeline<'a> {

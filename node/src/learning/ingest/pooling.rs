@@ -101,7 +101,7 @@ impl<'a> Pooling<'a> {
         } else if self.ingest.catalogue.query_only(&bank.id).is_some() {
             Some("because this site is a query-only member")
         } else if self.ingest.catalogue.policy(&bank.id).endorsed_only {
-            Some("because the bank has review on, and no curator endorses cases")
+            Some("because the bank has review on, and no moderator endorses cases")
         } else {
             None
         }

@@ -201,7 +201,7 @@ impl Teacher {
         }
         self.fallbacks().refresh();
         if standing().is_some_and(|it| !it.withdrawn) {
-            return Ok(SupersededLesson::unchanged(&old.id, "it is replaced once a curator endorses the new lesson"));
+            return Ok(SupersededLesson::unchanged(&old.id, "it is replaced once a moderator endorses the new lesson"));
         }
         Ok(SupersededLesson::new(old.id.to_string(), SupersedeEffect::Withdrawn))
     }

@@ -206,7 +206,7 @@ impl Admin {
     fn check_jobs(&self) -> Option<Check> {
         let (waiting, failed) = self.induction.jobs.counts();
         let detail =
-            format!("{failed} given up, {waiting} waiting: 'folklore jobs' shows why, and can retry or drop them");
+            format!("{failed} failed, {waiting} queued: 'folklore jobs' shows why, and can retry or drop them");
         (failed > 0).then(|| Check::new("models", false, detail))
     }
 
@@ -240,7 +240,7 @@ impl Admin {
             Some(embedding) => Some(embedding.progress()).filter(|p| !p.has_taken_over).map(|p| p.service),
             // The daemon may have been started without the configured embedder.
             None if !self.banks.home.names_embedder() => None,
-            None => Some("the embedding service that the home names".into()),
+            None => Some("the embedding service that the data directory names".into()),
         }
     }
 }
@@ -346,10 +346,13 @@ fn check_members(bank: &api::BankHealth) -> Option<Check> {
 
 fn check_duplicate(id: &str, me: &str) -> Check {
     let finding = if id == me {
-        "this node keeps being displaced at its peers. Unless the link is faulty, a clone of this home is running"
+        "this node keeps being displaced at its peers. Unless the link is faulty, a clone of this data directory is \
+         running"
             .into()
     } else {
-        format!("two running nodes use the identity {id} and keep displacing each other, so a home was cloned")
+        format!(
+            "two running nodes use the identity {id} and keep displacing each other, so a data directory was cloned"
+        )
     };
     Check::new("duplicate identity", false, format!("{finding}: stop the copy and run 'folklore key reset' on it"))
 }

@@ -121,7 +121,7 @@ fn explain(cause: DropCause) -> String {
     match cause {
         DropCause::Deadline => format!("because hooks ran out of time: check the disk, or {LESS_LOAD}"),
         DropCause::Queue => "because the spool was full, damaged or not writable: keep the daemon running, and check \
-            the free space and permissions of the home"
+            the free space and permissions of the data directory"
             .into(),
         DropCause::Gateway => {
             "because a gateway waited too long for the daemon: keep the daemon running, and give it more CPU".into()
@@ -149,13 +149,13 @@ fn check_job_queue(jobs: usize, oldest_seconds: Option<u64>, uptime_seconds: u64
     const NAME: &str = "job queue";
     const REMEDY: &str = "'folklore jobs' shows what they wait for, and can drop them; the 'induction' settings raise \
         the hourly budget";
-    let age = oldest_seconds.map(|seconds| format!("the oldest job has waited {} min", seconds / 60));
+    let age = oldest_seconds.map(|seconds| format!("the oldest job has been queued for {} min", seconds / 60));
     if jobs >= MAX_JOBS {
         let age = age.map(|age| format!(", and {age}")).unwrap_or_default();
         return Some(Check::new(
             NAME,
             false,
-            format!("full with {jobs} jobs, so old routine ones give way{age}: {REMEDY}"),
+            format!("full with {jobs} jobs, so the oldest ordinary jobs are dropped{age}: {REMEDY}"),
         ));
     }
     let age = age?;

@@ -32,8 +32,8 @@ impl Admin {
             return Ok(None);
         }
         let detail = format!(
-            "warning: upgrade {}. Release 0.1.7 gets removals and erasures, but its agents may get other versions of a \
-             rule than this site's, and its operator's decisions do not overrule other sites' writers",
+            "warning: upgrade {}. Release 0.1.7 gets removals and erasures, but its agents may get other versions of \
+             a rule than this site's, and its operator's decisions do not overrule other sites' learning models",
             sites.join(", ")
         );
         Ok(Some(Check::new(format!("rules in {}", brief(&bank.name)), true, detail)))

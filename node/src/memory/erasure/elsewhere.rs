@@ -14,8 +14,8 @@ const OWN_RUNS: &str = "other sites keep their own runs, so repeat this at";
 const AWAY: &str = "sites that are not connected keep examples and lessons until they sync";
 const OUTDATED: &str = "sites with an unsupported release may keep examples and lessons until they are upgraded";
 const FORMER: &str = "former members keep what they have read";
-const BACKUPS: &str =
-    "earlier backups, bundles and exports keep the text: replace them; only a restore over this home erases it again";
+const BACKUPS: &str = "earlier backups, bundles and exports keep the text: replace them; only a restore over this \
+    data directory erases it again";
 
 pub(super) fn warnings(banks: &Banks, public_copies: &[(BankInfo, LessonId)]) -> ApiResult<Vec<String>> {
     let snapshot = wait(banks.engine.snapshot())?;

@@ -132,5 +132,7 @@ fn report_copies(report: &mut ErasureReport, copies: Vec<String>) {
 /// Keeps the reasons of earlier removals from the writer. Returns a failure, because erasure must work on a full disk.
 fn withhold_reasons(Services { ingest, review, .. }: &Services, phrase: &Phrase) -> Option<String> {
     let noted = review.lineage.note_erased_words(ingest.library(), ingest.now_ms(), |reason| phrase.is_in(reason));
-    noted.err().map(|error| format!("the writer may still get the words in a removal's reason ({error}): repeat this"))
+    noted
+        .err()
+        .map(|error| format!("the learning model may still get the words in a removal's reason ({error}): repeat this"))
 }

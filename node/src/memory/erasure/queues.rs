@@ -84,8 +84,8 @@ impl Queues {
         let stopped = self.stopped.iter().filter_map(|(queue, _)| queue.file_name()?.to_str()?.parse().ok());
         let warning = |number: u64| {
             format!(
-                "gateway {number} has not delivered its queue, hooks/{GATEWAYS}*/{number} in its home, which may have \
-                 the text: start or reconnect it, and repeat this. If it is retired, delete that queue"
+                "gateway {number} has not delivered its queue, hooks/{GATEWAYS}*/{number} in its data directory, \
+                 which may have the text: start or reconnect it, and repeat this. If it is retired, delete that queue"
             )
         };
         gateways.await_queues(&Vec::from_iter(stopped)).into_iter().map(warning).collect()

@@ -348,17 +348,17 @@ fn job_text(run: &RunReport) -> String {
     let failed = run.jobs.iter().find(|job| job.state == JobState::Failed);
     match (failed, &run.queue_error) {
         (Some(job), _) => format!("its model job has failed: {}", job.reason.as_deref().unwrap_or_default()),
-        (None, Some(error)) => format!("its model job waits: {error}"),
-        (None, None) if !run.jobs.is_empty() => "its model job waits or runs".to_owned(),
+        (None, Some(error)) => format!("its model job is queued: {error}"),
+        (None, None) if !run.jobs.is_empty() => "its model job is queued or running".to_owned(),
         (None, None) if run.awaits_runs => "the model will read it with further runs".to_owned(),
-        (None, None) if run.model.is_some() => "no model job waits".to_owned(),
+        (None, None) if run.model.is_some() => "no model job is queued".to_owned(),
         (None, None) => "the daemon has no model".to_owned(),
     }
 }
 
 fn lesson_text(run: &RunReport) -> String {
     match &run.learned[..] {
-        [] if run.waiting_lessons > 0 => "its lesson waits in 'folklore review'".to_owned(),
+        [] if run.waiting_lessons > 0 => "its lesson is pending in 'folklore review'".to_owned(),
         [] if !run.left_out.is_empty() => "its lesson was left out".to_owned(),
         [] => "no lesson".to_owned(),
         [only] => format!("lesson {}", short_id(&only.lesson.id)),

@@ -100,7 +100,7 @@ impl History {
         } else if library.precedents.is_withheld_from(reader) {
             "Its agent writes prose, so a user could make it repeat a count. The setting precedents.prose allows them."
         } else if library.precedents.is_stopped_for(reader) {
-            "They are stopped for its agent, because they predict no better than the commonest answer."
+            "They are disabled for its agent, because they predict no better than the commonest answer."
         } else {
             "No earlier case had both words of its task and an answer that is a label."
         };

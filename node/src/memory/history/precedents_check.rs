@@ -16,7 +16,8 @@ const NAMED_PROJECTS: usize = 5;
 const SUGGESTION: &str = "off. To keep each graded run's task and short answers, and tell agents how similar cases \
     were decided: add the lines '[precedents]' and 'enabled = true' to folklore.toml, then run 'folklore down' and \
     'folklore up --detach'";
-const LIMITED: &str = "the limit on runs binds the cases too: 'folklore runs retention --keep-cases' keeps them a year";
+const LIMITED: &str =
+    "the retention limit on runs also applies to cases: 'folklore runs retention --keep-cases' keeps them a year";
 const APPROVAL: &str = "approval is on, but precedents still change with each grade";
 const NO_IMPORTS: &str = "imports make no cases while induction.window is 1";
 
@@ -68,7 +69,7 @@ impl History {
             parts.push(format!("none for an agent in {projects} that writes prose (precedents.prose allows them)"));
         }
         if let Some(projects) = projects_of(precedents.stopped().iter().map(|(agent, _)| agent)) {
-            parts.push(format!("stopped in {projects} where they predict no better than the commonest answer"));
+            parts.push(format!("disabled in {projects} where they predict no better than the commonest answer"));
         }
         parts
     }

@@ -30,7 +30,7 @@ use crate::{
 const KEPT_LOCAL: &str = "they are in bank hooks-local, which is never shared; --personal puts them with the rest";
 const LEFT_OUT: &str = "they were left out; --personal imports them";
 const NO_ADVICE: &str = "it has no advice, apart from an index, references or exported lessons";
-const UNUSED_TRIGGER: &str = "the trigger is too general, or its lesson has no room for more phrases";
+const UNUSED_TRIGGER: &str = "the trigger is too general, or its lesson has reached the limit of phrases";
 const WITHDRAWN: &str = "the file no longer says so, and they are withdrawn";
 const TIDIED: &str = "the file no longer says so, but their tidied versions have another source or author, and stay";
 const OF_OTHERS: &str = "the file no longer says so, but they stay until the members who imported it do so again";

@@ -197,7 +197,7 @@ impl Lessons {
             }
             let is_author = self.own_claims(&bank, id)?.iter().any(|record| record.claim().body().is_some());
             let refusal = if !is_author && !self.banks.curates(&bank) {
-                Some("only a lesson's author, the bank's owner or a curator can erase it everywhere".into())
+                Some("only a lesson's author, the bank's owner or a moderator can erase it everywhere".into())
             } else if self.has_requested_erasure(&bank, id)? {
                 None
             } else {

@@ -59,7 +59,7 @@ impl Lessons {
                 let id = id.to_string();
                 let remedy =
                     format!("'folklore review' says why, and 'folklore approve {}' releases it", short_id(&id));
-                response.warnings.push(format!("{} waits for approval: {remedy}", change.file));
+                response.warnings.push(format!("{} is pending review: {remedy}", change.file));
             } else {
                 change.stored = Some(text::exported(&lesson, Some(change.file.clone()), &self.ingest.library().agents));
             }

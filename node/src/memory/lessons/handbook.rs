@@ -318,14 +318,14 @@ fn newest(ids: &[LessonId], limit: usize) -> &[LessonId] {
 
 fn left_out(reason: SetAsideReason, detail: &str) -> String {
     match reason {
-        SetAsideReason::Held => format!("It is held until a person approves it, because it {detail}."),
-        SetAsideReason::Stopped => format!("It is stopped, because its results show that it hurts. {detail}"),
+        SetAsideReason::Held => format!("It is pending review until a person approves it, because it {detail}."),
+        SetAsideReason::Stopped => format!("It is disabled, because its results show that it hurts. {detail}"),
         SetAsideReason::Expired => format!("It expired after {}.", redacted(detail)),
         SetAsideReason::Replaced | SetAsideReason::Folded => {
             format!("Agents get {} in its place.", api::short_id(detail))
         }
         SetAsideReason::Disputed => "It is disputed, or was rated harmful.".into(),
-        SetAsideReason::Quarantined => "It waits for a curator's endorsement.".into(),
+        SetAsideReason::Quarantined => "It is pending review until a moderator endorses it.".into(),
         SetAsideReason::Untrusted => "Its source is not trusted at this site.".into(),
         _ => "It does not apply at this site.".into(),
     }

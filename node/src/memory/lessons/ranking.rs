@@ -21,10 +21,10 @@ const MAX_CANDIDATES: usize = 50;
 const MIN_RUNS_WITHOUT_GAIN: u64 = 8;
 const CHARS_PER_TOKEN: usize = 4;
 
-const ONLY_PARTS: &str = "The parts and routines of a playbook come whatever the task, so they are not ranked. Each \
-    counts the runs that got it, and only a control group measures a playbook as a whole.";
+const ONLY_PARTS: &str = "The entries and routines of a playbook are added to every prompt, whatever the task, so \
+    they are not ranked. Each counts the runs that got it, and only a control group measures a playbook as a whole.";
 const NONE_COUNTED: &str = "Graded runs have had lessons, but none is ranked yet. A run counts for the lessons on its \
-    subject, once its result is published, and never for the parts of a playbook.";
+    subject, once its result is published, and never for the entries of a playbook.";
 const NONE_GIVEN: &str =
     "No graded run has had a lesson yet. Results appear once agents with lessons end runs with an outcome.";
 
@@ -73,7 +73,7 @@ impl Lessons {
         costing.truncate(MAX_RANKED_LESSONS);
         let hint = if has_results {
             let how = without_trials.map(wording::how_to_start_trials);
-            how.map(|how| format!("Trials are off. To see which lessons earn their tokens, {how}."))
+            how.map(|how| format!("A/B tests are off. To see which lessons earn their tokens, {how}."))
         } else {
             Some(self.why_no_results(&banks, has_grades))
         };

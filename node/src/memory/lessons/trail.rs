@@ -81,7 +81,7 @@ impl Lessons {
             (evaluation.finding.as_str(), wording::summary(evaluation.finding, stopped).to_owned())
         };
         if self.ingest.library().site_exceptions().contains(id) {
-            summary += " It is this site's exception, so no writer reads its runs, and their grades stay here.";
+            summary += " It is this site's exception, so no learning model reads its runs, and their grades stay here.";
         }
         Ok(api::LessonTrail {
             origin,
@@ -146,11 +146,11 @@ impl Lessons {
         let on = library.decisions(bank)?.trials.is_on;
         let exempt = is_part || !library.may_withhold(&bank.id, id, Recipients::ThisNode);
         let is_withdrawn = self.banks.catalogue.standing(id, Some(&bank.id)).is_none_or(|(.., it)| it.withdrawn);
-        let switch = if on { "Trials are on" } else { "Trials are off" };
+        let switch = if on { "A/B tests are on" } else { "A/B tests are off" };
         let (withheld_share, summary) = if is_withdrawn {
             (0.0, format!("{switch}. The lesson is withdrawn, and takes no part in any."))
         } else if is_part {
-            let reason = "because it is part of a playbook. Only a control group measures those";
+            let reason = "because it is a playbook entry. Only a control group measures those";
             (0.0, format!("{switch}. It is never withheld, {reason}."))
         } else if exempt {
             (
@@ -217,8 +217,8 @@ fn given_note(given: u64, uses: u64) -> Option<String> {
     }
     let times = if given == 1 { "once".to_owned() } else { format!("{given} times") };
     Some(format!(
-        "This node has given it {times}. Only the ended runs on its subject are uses. In a fleet, runs on other subjects \
-         may get it too, and no trial withholds it from those."
+        "This node has added it to a prompt {times}. Only the ended runs on its subject are uses. In a fleet, runs on \
+         other subjects may get it too, and no A/B test withholds it from those."
     ))
 }
 

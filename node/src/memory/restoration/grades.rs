@@ -37,7 +37,7 @@ impl Rollback {
         let needs_curator = ingest.catalogue().policy(&bank.id).endorsed_only || library.needs_approval(&bank.id);
         if needs_curator && !library.curates(&bank.id) {
             return Err(ApiError::refused(
-                "the bank's changes need approval: go back at the site of the bank's owner or a curator",
+                "the bank's changes need approval: go back at the site of the bank's owner or a moderator",
             ));
         }
         let before = library.set_aside()?;

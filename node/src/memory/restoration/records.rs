@@ -87,11 +87,11 @@ impl Change {
         } else if self.successor.is_none() && !self.ended.iter().all(is_own) {
             "that would remove or split another site's lesson"
         } else if self.copies.iter().any(was_removed) {
-            "a curator has removed that lesson"
+            "a moderator has removed that lesson"
         } else {
             return Ok(());
         };
-        Err(ApiError::refused(format!("{reason}: go back at the site of the bank's owner or a curator")))
+        Err(ApiError::refused(format!("{reason}: go back at the site of the bank's owner or a moderator")))
     }
 
     /// What speaks against the restored routines. A copy is this site's own code and has no failures, so agents get it.
@@ -103,7 +103,7 @@ impl Change {
             if matches!(record.state, RoutineState::Suspended | RoutineState::Retrying) {
                 let (failures, uses) = (record.failures, record.uses);
                 doubts.push(format!(
-                    "{version} was suspended, and has failed in {failures} of {uses} runs. Agents will get it again"
+                    "{version} was disabled, and has failed in {failures} of {uses} runs. Agents will get it again"
                 ));
             }
             if let Some(danger) = services.teacher.approvals().holds_as_foreign_code(original) {

@@ -11,12 +11,12 @@ pub(crate) const HOW_TO_GRADE: &str = "end runs with an outcome, as in `folklore
 pub(crate) fn summary(finding: Finding, is_stopped: bool) -> &'static str {
     match finding {
         Finding::Helps => "It helps: runs pass more often with it than without it.",
-        Finding::Hurts if is_stopped => "It hurts, and was stopped: runs pass less often with it than without it.",
+        Finding::Hurts if is_stopped => "It hurts, and was disabled: runs pass less often with it than without it.",
         Finding::Hurts => "It hurts: runs pass less often with it than without it. Agents still get it.",
         Finding::Declined => "It has declined: runs with it pass much less often than they used to.",
         Finding::Contested => "It is contested: some sites' results say that it helps, and others' that it does not.",
         Finding::Untried => "It is untried: no graded run counts for it yet.",
-        _ => "It is undecided: no trial has shown a clear difference.",
+        _ => "It is undecided: no A/B test has shown a clear difference.",
     }
 }
 
@@ -27,7 +27,7 @@ pub(crate) fn remedy(finding: Finding, is_stopped: bool, lesson: &LessonId) -> O
     let (edit, remove) = (format!("`folklore edit {id}`"), format!("`folklore remove {id}`"));
     Some(match finding {
         Finding::Hurts if is_stopped => {
-            format!("Correct it with {edit}, or give it all the same with `folklore pin {id}`.")
+            format!("Correct it with {edit}, or add it to prompts anyway with `folklore pin {id}`.")
         }
         Finding::Hurts => format!("Correct it with {edit}, or take it away with {remove}."),
         Finding::Declined => format!("Check whether it still holds. If not, correct it with {edit}."),

@@ -74,7 +74,9 @@ impl Review {
         let replacing = exceptions.replacing(id);
         if !replacing.is_empty() {
             let ids = listed(replacing);
-            return vec![format!("This site's agents get its exception {ids}, and its writer leaves this rule alone.")];
+            return vec![format!(
+                "This site's agents get its exception {ids}, and its learning model leaves this rule alone."
+            )];
         }
         let Some(exception) = self.library.current(bank, id).filter(|_| exceptions.contains(id)) else {
             return Vec::new();

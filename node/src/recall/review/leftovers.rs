@@ -34,7 +34,7 @@ impl Review {
         } else if self.may_erase(bank, id)? {
             format!("run `folklore forget {short} --everywhere`")
         } else {
-            format!("ask its author or a curator to run `folklore forget {short} --everywhere`")
+            format!("ask its author or a moderator to run `folklore forget {short} --everywhere`")
         };
         let mut remedy = format!("If it holds the erased text, {erase}. If not, run `folklore endorse {short}`.");
         if !leftover.is_erased_here {

@@ -155,8 +155,8 @@ impl Page<'_> {
             let effect =
                 if erased.is_empty() { "lists other lessons than it should" } else { "keeps an erased lesson" };
             return Ok(Attempt::Done(PageState::Troubled(format!(
-                "the branch {NAME} {effect}, because another curator undoes each update and this machine has stopped. \
-                 Upgrade folklore on every curator's machine"
+                "the branch {NAME} {effect}, because another moderator undoes each update and this machine has \
+                 stopped. Upgrade folklore on every moderator's machine"
             ))));
         }
         let mut state = PageState::Current;

@@ -14,7 +14,7 @@ pub(crate) enum Warning {
     DamagedFiles(usize),
     #[error("a newer version wrote some of the mailbox's files: upgrade folklore")]
     NewerFiles,
-    #[error("the mailbox keeps erased or damaged lessons until one of the bank's curators syncs")]
+    #[error("the mailbox keeps erased or damaged lessons until one of the bank's moderators syncs")]
     AwaitsCurator,
     /// The host has refused a CI job's force push.
     #[error("{0}")]

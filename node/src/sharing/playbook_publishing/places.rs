@@ -30,7 +30,7 @@ impl ChosenPlaces {
         // A misspelt name among others would otherwise go unnoticed.
         if let Some(name) = places.without_parts(ingest.catalogue()) {
             return Err(ApiError::not_found(format!(
-                "no part of a playbook belongs to '{}'. An agent's own parts and those of a customer's host are never \
+                "no playbook entry belongs to '{}'. An agent's own entries and those of a customer's host are never \
                  shared",
                 brief(&name)
             )));

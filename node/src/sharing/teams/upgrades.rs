@@ -33,7 +33,7 @@ impl Upgrades {
         for (key, version) in report.other_versions.iter().filter(|(_, version)| **version < Version::own()) {
             let mut reasons = Vec::new();
             if *version < Version::OLDEST_SUPPORTED {
-                reasons.push("is no longer supported, and may ignore what owners and curators decide");
+                reasons.push("is no longer supported, and may ignore what owners and moderators decide");
             }
             if !report.standoff.is_empty() {
                 reasons.push("may be undoing this machine's repairs of the mailbox");

@@ -218,7 +218,7 @@ fn unpack_files(entries: &mut Entries<'_>, dir: &Path) -> io::Result<()> {
         let is_inside = Path::new(&name).components().all(|part| matches!(part, Component::Normal(_)));
         let belongs = is_copied(&name) || is_left_out(&name);
         if !is_inside || !belongs {
-            return Err(invalid("it contains a file that does not belong in a home"));
+            return Err(invalid("it contains a file that does not belong in a data directory"));
         }
         let seconds = entries.require()?.try_into().ok().map(u64::from_le_bytes);
         // An earlier release may have copied a file that backups now leave out.

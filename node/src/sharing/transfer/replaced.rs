@@ -22,7 +22,7 @@ pub(super) fn folders(home: &Path) -> Vec<PathBuf> {
 pub(crate) fn warnings(home: &Path) -> Vec<String> {
     let with_text = folders(home).into_iter().filter(|folder| folders_in(folder).next().is_some());
     let warning = |folder: PathBuf| {
-        format!("{} has the home that a restore replaced, and may keep the text: delete it", folder.display())
+        format!("{} has the data directory that a restore replaced, and may keep the text: delete it", folder.display())
     };
     with_text.map(warning).collect()
 }

@@ -73,7 +73,7 @@ pub(super) fn apply(home: &Home, lock: &HomeLock, staged: &Home, memberships: &M
         Some(names) => kept.revoked_tokens = names,
         None => kept.revocations_kept = false,
     }
-    let dir = path::absolute(home.dir()).map_err(cannot("find the home"))?;
+    let dir = path::absolute(home.dir()).map_err(cannot("find the data directory"))?;
     let mut secrets = vec![dir.join(SWARM_KEY)];
     match (SuppliedTokens::read(staged.dir(), home.dir()), SuppliedTokens::read(home.dir(), home.dir())) {
         (Ok(restored), Ok(later)) => {

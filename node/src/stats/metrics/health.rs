@@ -105,7 +105,7 @@ impl Collector for HealthGauges {
             ("folklore_store_writable", "Whether every store accepts writes", sample.writable.into()),
             ("folklore_damaged_files", "Files that are known to be damaged", sample.damaged_files),
             ("folklore_store_bytes", "Size of the database file", sample.store_bytes),
-            ("folklore_disk_free_bytes", "Free space on the home's disk, or 0 if unknown", sample.free_bytes),
+            ("folklore_disk_free_bytes", "Free space on the data directory's disk, or 0 if unknown", sample.free_bytes),
             ("folklore_review_partial", "Whether the review counts may be too low", sample.review.is_partial.into()),
             ("folklore_threads", "Threads stored", sample.threads),
             ("folklore_threads_too_few_copies", "Shared threads that no connected member has", sample.overdue_threads),
@@ -131,10 +131,10 @@ fn encode_load(encoder: &mut DescriptorEncoder<'_>, load: &LoadHealth) -> fmt::R
     let is_paused = u64::from(load.model.screening_paused.is_some());
     let oldest_job = load.oldest_job_seconds.unwrap_or(0);
     for (name, help, value) in [
-        ("folklore_hook_events_queued", "Events that wait in the spool", load.queued_events),
-        ("folklore_induction_oldest_job_seconds", "Age of the oldest waiting or running model job, or 0", oldest_job),
+        ("folklore_hook_events_queued", "Events that are queued in the spool", load.queued_events),
+        ("folklore_induction_oldest_job_seconds", "Age of the oldest queued or running model job, or 0", oldest_job),
         ("folklore_induction_overflow_corrections", "Corrections beyond the queue", load.model.overflow_corrections),
-        ("folklore_screening_paused", "Whether the model has stopped judging incoming lessons for now", is_paused),
+        ("folklore_screening_paused", "Whether the model's safety checks of incoming lessons are paused", is_paused),
     ] {
         gauge(value).encode(encoder.encode_descriptor(name, help, None, MetricType::Gauge)?)?;
     }

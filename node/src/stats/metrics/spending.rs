@@ -23,7 +23,7 @@ pub(super) fn encode(usage: &Usage, money: Option<&Money>, encoder: &mut Descrip
         }
     }
 
-    let help = "Tokens of ended runs and of the writer since startup, by the kinds that are billed apart";
+    let help = "Tokens of ended runs and of the learning model since startup, by the kinds that are billed apart";
     let mut family = encoder.encode_descriptor("folklore_model_tokens", help, None, MetricType::Counter)?;
     for (labels, counts, _) in &models {
         for (kind, count) in TOKEN_KINDS.into_iter().zip(counts) {
@@ -47,8 +47,8 @@ pub(super) fn encode(usage: &Usage, money: Option<&Money>, encoder: &mut Descrip
         ConstCounter::new(tokens).encode(family.encode_family(labels)?)?;
     }
 
-    let help =
-        "What memory has saved against the control group over 30 days, after the writer's cost, with its 95% interval";
+    let help = "What memory has saved against the control group over 30 days, after the learning model's cost, \
+        with its 95% interval";
     let mut family = encoder.encode_descriptor("folklore_saved_dollars", help, None, MetricType::Gauge)?;
     let Some(saved) = money.and_then(|money| Some(money.saved.as_ref()?.dollars)) else { return Ok(()) };
     for (kind, value) in [("estimate", saved.estimate), ("low", saved.low), ("high", saved.high)] {

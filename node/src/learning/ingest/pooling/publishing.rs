@@ -86,7 +86,7 @@ impl Publisher {
         let room = ingest.examples().room(bank, false);
         self.refusal = match ingest.check_may_write(bank) {
             Ok(()) if room > 0 => None,
-            Ok(()) => Some("its quota has no room: the owner can raise it with 'folklore bank policy'".into()),
+            Ok(()) => Some("its quota is full: the owner can raise it with 'folklore bank policy'".into()),
             Err(error) => Some(error.to_string()),
         };
         if self.refusal.is_some() {

@@ -21,7 +21,7 @@ impl Rules<'_> {
             Some(("tool" | "tools", names)) => self.tools_named(names)?,
             _ => {
                 return Err(ApiError::bad_request(format!(
-                    "'{}' is no place: give 'host NAME', 'tools NAME, NAME' or '{AGENT}'",
+                    "'{}' is not a scope: give 'host NAME', 'tools NAME, NAME' or '{AGENT}'",
                     brief(stated)
                 )));
             }
@@ -53,8 +53,8 @@ impl Rules<'_> {
         wanted.sort_unstable();
         self.places.by_line.get(&format!("tools {}", wanted.join(", "))).cloned().ok_or_else(|| {
             ApiError::bad_request(format!(
-                "no part of this project has belonged to the tools '{}', so their definitions are unknown: copy \
-                 another file's place, or delete the line to give the part to its agent",
+                "no playbook entry of this project has belonged to the tools '{}', so their definitions are unknown: \
+                 copy another file's line 'place:', or delete the line to give the entry to its agent",
                 brief(names)
             ))
         })

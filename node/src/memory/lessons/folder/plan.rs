@@ -131,7 +131,7 @@ impl<'a> Planner<'a> {
                 first.place == file.place && [first, file].iter().all(|it| it.checksum == Some(it.text.checksum()));
             if !std::ptr::eq(first, *file) && !are_untouched {
                 let message = format!(
-                    "{} names the same version. Delete the copy, or its line 'version:' if it is a new part",
+                    "{} names the same version. Delete the copy, or its line 'version:' if it is a new entry",
                     first.name
                 );
                 self.refuse(&file.name, ApiError::bad_request(message));
@@ -152,7 +152,7 @@ impl<'a> Planner<'a> {
                 self.warn(file, &format!("its rule has {fate} since, and stays so. {remedy}"));
             }
             FileState::Imported(id) if rules.lesson(&id)?.is_some_and(|it| rules.is_waiting(&it)) => {
-                self.warn(file, &format!("it waits for approval as {}: see 'folklore review'", short(&id)));
+                self.warn(file, &format!("it is pending review as {}: see 'folklore review'", short(&id)));
             }
             FileState::Untouched(_) | FileState::Imported(_) => {}
             FileState::Edited(id) => match old.filter(|_| rules.is_current(&id)) {
@@ -208,7 +208,8 @@ impl<'a> Planner<'a> {
     }
 
     fn tags_of_new_part(&self, file: &RuleFile) -> ApiResult<Vec<String>> {
-        let project = self.rules.project.ok_or_else(|| ApiError::bad_request("a new part needs a project"))?;
+        let project =
+            self.rules.project.ok_or_else(|| ApiError::bad_request("a new playbook entry needs a project"))?;
         if file.agent.as_ref().is_some_and(|tag| !is_work_tag(tag)) {
             return Err(ApiError::bad_request("the tag of its folder's agent is damaged: restore agent.toml"));
         }
@@ -255,8 +256,8 @@ impl<'a> Planner<'a> {
             let mut others = written.get(&subject).into_iter().flatten().filter(|it| it.file != file.name);
             if let Some(known) = staying.get(&subject).into_iter().flatten().find(|it| has_readers_of_new(it, file)) {
                 let message = format!(
-                    "its agent or its place already has a rule with this title. Choose another, or to replace that rule, begin the \
-                     file with the three lines '---', 'version: {}' and '---'",
+                    "its agent or its scope already has a rule with this title. Choose another, or to replace that \
+                     rule, begin the file with the three lines '---', 'version: {}' and '---'",
                     short(&known.id())
                 );
                 refusals.push((&file.name, ApiError::new(ErrorCode::Conflict, message)));
@@ -303,8 +304,8 @@ impl<'a> Planner<'a> {
             let size: usize = own.map(|it| compact::size(it)).sum();
             if size > budget {
                 warnings.push(format!(
-                    "{file}: {whose} would have {size} characters, and an agent gets at most {budget}: \
-                     shorten or delete some parts"
+                    "{file}: {whose} would have {size} characters, and an agent gets at most {budget}: shorten or \
+                     delete some entries"
                 ));
             }
         }
@@ -350,7 +351,7 @@ fn grouped<T, K: Ord>(items: impl IntoIterator<Item = T>, key_of: impl Fn(&T) ->
 
 fn move_to(place: &Place, tags: &mut Vec<String>) -> ApiResult<()> {
     if !tags.has(PLAYBOOK_TAG) {
-        return Err(ApiError::bad_request("only a part of a playbook has a place: delete the line 'place:'"));
+        return Err(ApiError::bad_request("only a playbook entry has a scope: delete the line 'place:'"));
     }
     tags.retain(|tag| !Place::is_tag(tag));
     tags.extend(place.tags());

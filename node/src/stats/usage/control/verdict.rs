@@ -52,7 +52,7 @@ fn token_change(cost: &CostComparison) -> String {
         remarks.push(format!("{:+.1}%", 100.0 * change / without));
     }
     if cost.writer_tokens > 0.0 {
-        remarks.push("counting the writer's".into());
+        remarks.push("counting the learning model's".into());
     }
     if cost.estimated > 0 {
         remarks.push("estimated".into());
@@ -95,7 +95,7 @@ pub(super) fn conclude(
         (true, false, TokenVerdict::CostsMore) => {
             let is_writer_most = 2.0 * writer_cost > net_change(cost);
             let advice = if is_writer_most {
-                "The writer's tokens are most of that, and `induction.tokens_an_hour` limits them."
+                "The learning model's tokens are most of that, and `induction.tokens_an_hour` limits them."
             } else {
                 "Remove the lessons that save no work."
             };
@@ -253,11 +253,11 @@ fn cost_notes(cost: &CostComparison, conversations: u64) -> Vec<String> {
         notes.push(format!("Conversations whose tokens are estimates, at four bytes each: {}.", cost.estimated));
     }
     if cost.net_dollars.is_some() {
-        notes.push("The verdict weighs each model's tokens by its `prices` in the settings.".into());
+        notes.push("The comparison weighs each model's tokens by its `prices` in the settings.".into());
     } else if cost.tokens.with_lessons.is_some() {
         let [_, cache_read, cache_write, cache_write_long, output] = USUAL_RATIOS;
         notes.push(format!(
-            "The verdict weighs tokens as providers usually bill them: cached input counts {cache_read} times, a cache \
+            "The comparison weighs tokens as providers usually bill them: cached input counts {cache_read} times, a cache \
              write {cache_write} times ({cache_write_long} for an hour or longer), and output {output} times. With \
              `prices` for all these tokens in the settings, it compares money."
         ));
