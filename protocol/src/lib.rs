@@ -13,6 +13,7 @@
 //! | `context`, `replica` | state that sub-protocols share, per node and per bank |
 //! | `outbox`, `event`, `query_event`, `thread_event`, `peers` | output queue, driver interface, address book |
 //! | `wire` | messages and their limits |
+//! | `duties` | which members judge a version, and which merge rival versions |
 //! | `model`, `config` | ids, lessons, claims, records, policy, CRDT state, canonical encoding; settings |
 //!
 //! # Driving a node
@@ -96,6 +97,7 @@ mod backlog;
 mod broadcast;
 pub mod config;
 mod context;
+pub mod duties;
 mod event;
 mod fetch;
 mod membership;

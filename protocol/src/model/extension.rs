@@ -11,7 +11,7 @@ use super::{
 };
 
 /// A payload is written as hex digits in place of a reason.
-pub(super) const MAX_PAYLOAD_BYTES: usize = MAX_REASON_BYTES / 2;
+pub(crate) const MAX_PAYLOAD_BYTES: usize = MAX_REASON_BYTES / 2;
 
 /// Not derived from a secret, so no author has this id.
 const MARKER: AuthorId = AuthorId(*b"folklore extension claim v1\0\0\0\0\0");

@@ -4,6 +4,7 @@ mod access;
 mod attempts;
 mod contract;
 mod disclosure;
+mod duties;
 mod fixture;
 mod introductions;
 mod node;
