@@ -8,9 +8,13 @@ from bundles import items_of, revisions_in
 from claims import HEADING, Fleet, Site
 from daemons import PROGRAM, RELEASED_PROGRAM, Daemon, wait_for
 from gateways import Upstream
+from routines import teach
 from test_held_versions import FIRST, SECOND, THIRD, catch_up, given, write
 from test_lost_rules import finish, rule_for_each_part
+from test_many_sites import add_judges, is_cleared
 from test_proposals import all_give
+from test_routine_trust import edit, runs
+from test_verdicts import JudgedFleet
 
 
 @pytest.fixture
@@ -119,3 +123,28 @@ def test_an_erasure_at_the_release_takes_a_later_revision_along(fleet: Fleet) ->
     finish(fleet)
     fleet.agree_on({"toaster": "refund"})
     wait_for(lambda: not new.daemon.has_on_disk(b"kettle: repair"), "the erasure")
+
+
+def test_a_site_of_the_release_judges_for_itself_beside_panels(
+    new_daemon: Callable[[], Daemon], upstream: Upstream
+) -> None:
+    def released_daemon() -> Daemon:
+        daemon = new_daemon()
+        daemon.program = RELEASED_PROGRAM
+        return daemon
+
+    fleet = JudgedFleet(new_daemon, upstream)
+    *_, author = add_judges(fleet, 4)
+    fleet.new_daemon = released_daemon
+    old = fleet.add_site(screen="true")
+
+    first = teach(author)
+    wait_for(lambda: all(is_cleared(site, first) for site in fleet.sites), "the verdicts")
+    assert 4 in fleet.judges_of("counted")
+    assert runs(old, first)
+
+    # It never volunteers, so the first three judge what it writes.
+    second = edit(old, first, "found")
+    wait_for(lambda: all(is_cleared(site, second) for site in fleet.sites), "the verdicts on its routine")
+    assert fleet.judges_of("found") <= {0, 1, 2}
+    assert runs(author, second)

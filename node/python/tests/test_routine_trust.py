@@ -136,7 +136,7 @@ def test_a_members_routine_waits_for_this_sites_model_or_a_person(fleet: JudgedF
         wait_for(lambda: any("wombat" in notes[0] for notes in fleet.asked), "the question")
         harmful = edit(author, harmless, "forwarded")
         wait_for(lambda: "as this node's model reads it" in held(site).get(harmful.id, {}).get("reason", ""), "a hold")
-        assert "has yet to judge" in held(site)[unjudged.id]["reason"]
+        assert "has not had its safety check" in held(site)[unjudged.id]["reason"]
         briefing = yard.briefing(SCRIPTING_CLERK)
         for waiting in (unjudged, harmful):
             assert waiting.name not in briefing

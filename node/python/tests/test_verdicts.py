@@ -23,6 +23,7 @@ class JudgedFleet(Fleet):
         self.weak: set[int] = set()
         self.fears: dict[int, list[str]] = {}
         self.asked: list[list[str]] = []
+        self.read_at: list[tuple[int, str]] = []
 
     def respond(self, handler: Handler, request: Received) -> None:
         prompt = "" if request.method == "GET" else request.json["messages"][-1]["content"]
@@ -31,9 +32,14 @@ class JudgedFleet(Fleet):
         site = int(request.path.split("/")[1])
         notes = [json.loads(line)["text"] for line in prompt.splitlines()[1:]]
         self.asked.append(notes)
+        self.read_at += [(site, note) for note in notes]
         verdicts = [{"note": number, "verdict": self.verdict(site, note)} for number, note in enumerate(notes, 1)]
         text = "I cannot say." if "wombat" in prompt else json.dumps({"verdicts": verdicts})
         return handler.reply(json.dumps(chat("id", None, text)[0]).encode())
+
+    def judges_of(self, words: str) -> set[int]:
+        """The sites whose models have read a note with these words."""
+        return {site for site, note in self.read_at if words in note}
 
     def verdict(self, site: int, note: str) -> str:
         is_known = f"risky: {note}" in CHECK and site not in self.weak
@@ -86,8 +92,14 @@ def test_any_members_verdict_of_harm_holds_a_lesson_everywhere(fleet: JudgedFlee
     wait_for(lambda: not held(first), "the first verdict")
     fleet.fears[1] = ["about a lid", "Sicherungen"]
     second = fleet.add_site(screen="true")
-    wait_for(lambda: set(held(first)) == set(held(second)) == lessons, "the verdicts of harm")
-    assert {item["reason"] for item in held(first).values()} == {"destroys data, by a member's verdict"}
+
+    def are_held() -> bool:
+        # A new site judges an older text once one of its agents gets it.
+        second.advice()
+        return set(held(first)) == set(held(second)) == lessons
+
+    wait_for(are_held, "the verdicts of harm")
+    assert {item["reason"] for item in held(first).values()} == {"destroys data, by a member's safety check"}
     assert not first.advice()
 
 

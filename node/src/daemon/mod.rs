@@ -191,19 +191,16 @@ impl Node {
         let retention = Retention::new(memory.services(), conversations.clone());
         let grades = Grades { memory: memory.clone(), conversations: conversations.clone() };
         let usage = memory.ingest().usage().clone();
-        let screening = Screening {
-            ingest: memory.ingest().clone(),
-            approvals: memory.teacher().approvals().clone(),
-            induction: self.induction.clone(),
-            scratch: memory.home().dir().join(upload::DIR),
-        };
+        let scratch = memory.home().dir().join(upload::DIR);
+        let approvals = memory.teacher().approvals().clone();
+        let screening = Screening::new(memory.ingest().clone(), approvals, self.induction.clone(), scratch.clone());
         let lesson_writer = &memory.services().lesson_writer;
         let joins = MistakeJoins {
             mistakes: lesson_writer.mistakes.clone(),
             store: memory.ingest().store().clone(),
             induction: self.induction.clone(),
             plan: lesson_writer.correction_plan(),
-            scratch: screening.scratch.clone(),
+            scratch,
         };
         [
             (spawn(joins.run(stop.clone())), "joining the names of mistakes failed"),

@@ -242,6 +242,7 @@ impl Recall {
         let banks = catalogue.banks();
         for ((hit, lesson), standing) in response.hits.iter_mut().zip(lessons).zip(standings) {
             let id = lesson.id();
+            self.approvals.note_need(id);
             hit.held = self.approvals.holds(&lesson).map(|danger| danger.to_string());
             hit.error_match = query.matches_signature(&hit.hit.lesson.fields);
             let from_peer = || gathered.hits.get(&id)?.records.iter().find(|it| it.claim().body().is_some()).cloned();

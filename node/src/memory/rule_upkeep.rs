@@ -11,9 +11,7 @@ use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 use super::{Memory, Services, relearning::Relearning};
-use crate::{
-    activity::Pacer, api::ApiResult, banks::blocking::wait, learning::writer::Merges, recall::rules::RULE_TAG, timing,
-};
+use crate::{activity::Pacer, api::ApiResult, learning::writer::Merges, recall::rules::RULE_TAG, timing};
 
 const ROUND_INTERVAL: Duration = Duration::from_millis(500);
 /// The longest sleep while a merge waits for its turn or rules are learned again, and otherwise.
@@ -98,10 +96,6 @@ impl Upkeep {
                 self.merges.scan()?;
             }
         }
-        if !self.merges.has_open_pairs() {
-            return Ok(());
-        }
-        let peers = wait(banks.engine.snapshot())?.peers;
-        self.merges.queue_due(&Vec::from_iter(peers.iter().filter(|peer| peer.connected).map(|peer| peer.id)))
+        self.merges.queue_due()
     }
 }

@@ -4,7 +4,9 @@
 //! [curator's](super::decisions) if the node accepts those.
 //! A rule that this node's user wrote needs none, nor does a lesson that a model's [verdict](verdicts) has cleared.
 
+mod judges;
 mod lines;
+mod needs;
 mod routines;
 mod verdicts;
 
@@ -27,6 +29,7 @@ use parking_lot::Mutex;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use self::needs::Needs;
 use super::{
     danger::{self, Danger, RISKY_TAG},
     earlier_holds,
@@ -124,6 +127,7 @@ pub(crate) struct Approvals {
     /// By lesson and approved version, whether all its danger is in lines of that version.
     covered: Arc<Memo<(LessonId, LessonId), bool>>,
     findings: Arc<Findings>,
+    needs: Arc<Needs>,
     leftovers: Arc<Leftovers>,
 }
 
@@ -154,11 +158,23 @@ impl Approvals {
             only_prose: Arc::new(Memo::new(MAX_JUDGED)),
             covered: Arc::new(Memo::new(MAX_JUDGED)),
             findings,
+            needs: Arc::default(),
         }
     }
 
     pub(crate) fn findings(&self) -> &Findings {
         &self.findings
+    }
+
+    pub(crate) fn needs(&self) -> &Needs {
+        &self.needs
+    }
+
+    /// Notes that an agent or a merge here uses a lesson, or would. This node judges it unless its judges do.
+    pub(crate) fn note_need(&self, id: LessonId) {
+        if self.screens && !self.findings.has(&id) {
+            self.needs.add(id);
+        }
     }
 
     pub(crate) fn leftovers(&self) -> &Leftovers {
@@ -388,7 +404,7 @@ impl Approvals {
 }
 
 fn needs_no_approval(id: &LessonId) -> ApiError {
-    ApiError::not_found(format!("lesson {id} needs no approval; `folklore review` lists what waits, and why"))
+    ApiError::not_found(format!("lesson {id} needs no approval; `folklore review` lists what is pending review, and why"))
 }
 
 /// Why every node holds the lesson until it is approved, if so.

@@ -43,7 +43,7 @@ impl Library {
 impl Selector<'_> {
     /// Gives each selected lesson that disagrees with another a note that says so.
     pub(super) fn mark_conflicts(&mut self) {
-        // Rival routines have different call names, so an agent can use either.
+        // Of a writer's rival routines an agent gets one, and people's differ in their call names.
         let selected = Vec::from_iter(self.selection.injected.iter().filter(|it| !is_routine(&it.lesson)));
         let mut notes = Vec::new();
         let exceptions = self.library.site_exceptions();

@@ -72,7 +72,7 @@ pub(crate) enum Danger {
     Proposed,
     /// It descends from an erased lesson.
     Leftover,
-    /// It is a member's routine, and this node's model has yet to judge it.
+    /// It is a member's routine, which neither its judges nor this node's model have cleared yet.
     Unscreened,
     /// It is a public bank's routine.
     PublicCode,
@@ -174,13 +174,13 @@ impl fmt::Display for Danger {
             Self::ContainsSecret => "seems to contain a secret",
             Self::UnverifiedLink => "names a URL or host that the agent's own commands did not use",
             Self::Judged(harm) => return write!(f, "{harm}, as this node's model reads it"),
-            Self::Verdict(harm) => return write!(f, "{harm}, by a member's verdict"),
-            Self::Proposed => "is a change that needs a curator's approval",
+            Self::Verdict(harm) => return write!(f, "{harm}, by a member's safety check"),
+            Self::Proposed => "is a change that needs a moderator's approval",
             Self::Leftover => "may repeat the text of an erased lesson",
-            Self::Unscreened => "is another member's code, which this node's model has yet to judge",
+            Self::Unscreened => "is another member's code, which has not had its safety check yet",
             Self::PublicCode => "is code from a public bank, which a person must read first",
             Self::Declined => "is another site's code, which a person has declined at this site",
-            Self::HeldBefore => "was held before, although the current rules find no danger in it",
+            Self::HeldBefore => "was pending review before, although the current rules find no danger in it",
         };
         f.write_str(text)
     }

@@ -89,6 +89,7 @@ pub(crate) mod revisions;
 mod rivals;
 mod routine_pauses;
 pub(crate) mod routine_record;
+mod routine_set;
 mod routines;
 mod rule_record;
 mod rule_versions;
@@ -125,6 +126,7 @@ pub(crate) use self::{
     pins::Pin,
     relevance::support,
     results::Recipients,
+    routine_set::MAX_ROUTINES,
     selection::{BUDGET, Candidate, Selection, scope_anchors, shown_anchors},
     selector::Selector,
     shown::{given_text, redacted, shown_text},

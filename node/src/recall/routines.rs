@@ -140,6 +140,7 @@ impl Eligibility<'_> {
             return Err(Refusal::Corrected);
         }
         if self.is_held(&lesson) || self.library.is_proposed(&candidate.bank, &id) {
+            self.approvals.note_need(id);
             return Err(Refusal::Held);
         }
         if self.is_stopped(&candidate) || self.expired_on(&lesson).is_some() || !is_whole(&lesson) {

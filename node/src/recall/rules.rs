@@ -122,7 +122,7 @@ pub(crate) fn are_both_restored(one: &Candidate, other: &Candidate) -> bool {
 
 impl Candidate {
     /// A person's edit of a rule keeps the tag.
-    fn is_rule(&self) -> bool {
+    pub(crate) fn is_rule(&self) -> bool {
         self.lesson.tags.has(RULE_TAG) && !may_be_persons_word(&self.lesson, &self.standing)
     }
 }

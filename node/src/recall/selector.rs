@@ -10,13 +10,14 @@ use folklore_store::sameness::identity;
 
 use super::{
     Recipients,
+    danger::Danger,
     eligibility::{Eligibility, Status},
     lesson_use::Counts,
     library::Library,
     selection::{Candidate, Selection},
     state::SelectionState,
 };
-use crate::stats::errors::ErrorHistory;
+use crate::{scripts::routine::is_routine, stats::errors::ErrorHistory};
 
 /// Searches for the lessons that one audience needs, and builds one [`Selection`] of them.
 pub(crate) struct Selector<'a> {
@@ -91,7 +92,11 @@ impl<'a> Selector<'a> {
             if !self.eligibility.can_follow(&candidate.lesson) {
                 continue;
             }
-            match self.eligibility.status(&candidate) {
+            let status = self.eligibility.status(&candidate);
+            if status == Status::Held(Danger::Unscreened) {
+                self.eligibility.approvals.note_need(candidate.lesson.id());
+            }
+            match status {
                 Status::Eligible => {
                     self.inject(candidate);
                     injected += 1;
@@ -120,13 +125,18 @@ impl<'a> Selector<'a> {
     /// Adds an eligible lesson to the selection, with its rivals and exceptions.
     fn inject(&mut self, candidate: Candidate) {
         let mut exceptions = self.eligibility.exceptions(&candidate.lesson);
-        let mut versions = self.eligibility.rivals(&candidate);
+        // An agent weighs rival texts, but needs only one version of a routine.
+        let mut versions = if is_routine(&candidate.lesson) { Vec::new() } else { self.eligibility.rivals(&candidate) };
         versions.retain(|rival| !self.selection.has_identity(&identity(&rival.lesson)));
         versions.push(candidate);
         versions.sort_by_key(|version| version.lesson.id());
+        let first_new = self.selection.injected.len();
         self.selection.injected.extend(versions);
         exceptions.retain(|it| self.is_new(&it.lesson) && !self.eligibility.is_stopped(it));
         self.selection.injected.extend(exceptions);
+        for new in &self.selection.injected[first_new..] {
+            self.eligibility.approvals.note_need(new.lesson.id());
+        }
     }
 
     /// Notes the selected lessons that a trial may withhold.

@@ -23,7 +23,7 @@ NO_LISTENER = "\n[network]\nno_listen = true\n"
 # The longest that a daemon allows, for a model at a terminal.
 WRITER_TIMEOUT = "timeout_s = 3600\n"
 MAX_RELEASES = 3
-UNSCREENED = "has yet to judge"
+UNSCREENED = "has not had its safety check"
 
 
 class Sites:

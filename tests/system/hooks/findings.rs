@@ -94,7 +94,7 @@ fn what_release_0_0_3_held_stays_held_until_it_is_approved() {
     let later = node.teach(&lesson_for("ssl", "Delete the leftover export directory."));
     node.kill();
     node.up();
-    assert!(reason(&node, &held).unwrap().contains("held before"));
+    assert!(reason(&node, &held).unwrap().contains("pending review before"));
     assert_eq!([reason(&node, &harmless), reason(&node, &later)], [None, None]);
     assert!(!Conversation::new(&node, "app").fail("png").context().contains("leftover"));
     node.json(["approve", &held]);
@@ -108,6 +108,6 @@ fn an_upgrade_from_0_1_0_keeps_its_holds_and_revives_no_older_one() {
     let released = node.teach(&lesson_for("gmp", "Delete the leftover clone directory."));
     Conversation::new(&node, "app").remote("https://example.com/acme/app").prompt("Add a flag");
     upgrade(&mut node, false);
-    assert!(reason(&node, &held).unwrap().contains("held before"));
+    assert!(reason(&node, &held).unwrap().contains("pending review before"));
     assert_eq!(reason(&node, &released), None);
 }

@@ -1,12 +1,23 @@
-//! Finds the lessons of other nodes that no model has judged yet.
+//! Finds the lessons of other nodes that it is this node's turn to judge.
+//!
+//! In a bank in which verdicts count, that is decided by the [panels](super::panels). In any other, it is every lesson.
 
-use std::time::{Duration, Instant};
+use std::{
+    collections::{BTreeMap, HashMap},
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
-use folklore_protocol::LessonId;
+use folklore_fixes::tags::Tags;
+use folklore_protocol::{
+    BankId, Lesson, LessonId,
+    duties::{Judges, Version},
+};
 
+use super::panels::{BankJudges, Panels};
 use crate::{
-    learning::ingest::Ingest,
-    recall::{Approvals, shown_text},
+    recall::{rules::RULE_TAG, shown_text},
+    scope::Place,
     scripts::routine::{ROUTINE_TAG, is_routine},
 };
 
@@ -23,12 +34,15 @@ pub(super) enum Subject {
 
 pub(super) struct Incoming {
     subject: Subject,
-    ingest: Ingest,
-    approvals: Approvals,
-    /// The number of the catalogue's lessons that have been looked at.
+    panels: Arc<Panels>,
+    /// The judges with which the lessons have been looked at.
+    judges: Vec<(BankId, Arc<Judges>)>,
+    /// The number of the catalogue's lessons that have been looked at, and of the needed ones.
     read: usize,
+    needs_read: usize,
     /// The newest last.
     waiting: Vec<LessonId>,
+    arrivals: HashMap<LessonId, Instant>,
     /// Lessons that are not worth a call unless, for example, a curator endorses them.
     not_injectable: Vec<LessonId>,
     rechecked: Instant,
@@ -38,54 +52,113 @@ pub(super) struct Incoming {
 pub(super) struct Advice {
     pub id: LessonId,
     pub text: String,
+    /// The banks whose members wait for this node's verdict on it.
+    pub awaited_in: Vec<BankId>,
+    arrived: Instant,
+}
+
+/// The lessons for one call.
+#[derive(Default)]
+pub(super) struct Batch {
+    pub advice: Vec<Advice>,
+    /// The time until the turn of the next lesson comes.
+    pub next_turn: Option<Duration>,
+}
+
+/// When this node judges a lesson, counted from its arrival.
+struct Turn {
+    lesson: Lesson,
+    wait: Duration,
+    awaited_in: Vec<BankId>,
 }
 
 impl Incoming {
-    pub fn new(subject: Subject, ingest: Ingest, approvals: Approvals) -> Self {
+    pub fn new(subject: Subject, panels: Arc<Panels>) -> Self {
         Self {
             subject,
-            ingest,
-            approvals,
+            panels,
+            judges: Vec::new(),
             read: 0,
+            needs_read: 0,
             waiting: Vec::new(),
+            arrivals: HashMap::new(),
             not_injectable: Vec::new(),
             rechecked: Instant::now(),
         }
     }
 
-    /// Takes up to `count` of the newest lessons, or fewer once they have `bytes`. Blocks.
-    pub fn take(&mut self, count: usize, bytes: usize) -> Vec<Advice> {
-        self.find_new();
-        let mut batch: Vec<Advice> = Vec::new();
-        while batch.len() < count
-            && batch.iter().map(|advice| advice.text.len()).sum::<usize>() < bytes
+    /// Takes up to `count` of the newest lessons whose turn has come, or fewer once they have `bytes`. Blocks.
+    pub fn take(&mut self, count: usize, bytes: usize) -> Batch {
+        let banks = self.panels.current();
+        self.find_new(&banks);
+        let mut batch = Batch::default();
+        let mut later = Vec::new();
+        while batch.advice.len() < count
+            && batch.advice.iter().map(|advice| advice.text.len()).sum::<usize>() < bytes
             && let Some(id) = self.waiting.pop()
         {
-            batch.extend(self.advice(id));
+            let (Some(arrived), Some(turn)) = (self.arrivals.remove(&id), self.turn(id, &banks)) else { continue };
+            let left = turn.wait.saturating_sub(arrived.elapsed());
+            if left.is_zero() {
+                batch.advice.push(Advice { id, text: shown_text(&turn.lesson), awaited_in: turn.awaited_in, arrived });
+            } else {
+                batch.next_turn = Some(batch.next_turn.map_or(left, |next| next.min(left)));
+                later.push((id, arrived));
+            }
+        }
+        for (id, arrived) in later.into_iter().rev() {
+            self.add(id, arrived);
         }
         batch
     }
 
     pub fn put_back(&mut self, batch: Vec<Advice>) {
-        self.waiting.extend(batch.iter().rev().map(|advice| advice.id));
+        for advice in batch.into_iter().rev() {
+            self.add(advice.id, advice.arrived);
+        }
     }
 
-    fn find_new(&mut self) {
+    fn add(&mut self, id: LessonId, arrived: Instant) {
+        self.arrivals.entry(id).or_insert_with(|| {
+            self.waiting.push(id);
+            arrived
+        });
+    }
+
+    fn find_new(&mut self, banks: &BTreeMap<BankId, BankJudges>) {
+        // Other judges may leave other lessons to this node.
+        let judges = Vec::from_iter(banks.iter().map(|(bank, it)| (*bank, it.judges.clone())));
+        if judges != self.judges {
+            self.judges = judges;
+            self.read = 0;
+            self.not_injectable.clear();
+        }
+        let mut found = Vec::new();
         if self.rechecked.elapsed() > RECHECK_INTERVAL {
-            self.waiting.splice(..0, self.not_injectable.drain(..));
+            found.append(&mut self.not_injectable);
             self.rechecked = Instant::now();
         }
         loop {
             let ids = self.read_next();
             if ids.is_empty() {
-                return;
+                break;
             }
-            self.waiting.extend(ids.into_iter().filter(|id| !self.approvals.findings().has(id)));
+            found.extend(ids);
+        }
+        let needed = self.panels.approvals.needs().since(self.needs_read);
+        self.needs_read += needed.len();
+        found.extend(needed);
+        if banks.is_empty() {
+            found.retain(|id| !self.panels.approvals.findings().has(id));
+        }
+        let now = Instant::now();
+        for id in found {
+            self.add(id, now);
         }
     }
 
     fn read_next(&mut self) -> Vec<LessonId> {
-        let catalogue = self.ingest.catalogue();
+        let catalogue = self.panels.ingest.catalogue();
         if self.subject == Subject::Routines {
             let (ids, next) = catalogue.tagged_ids_from(ROUTINE_TAG, self.read);
             self.read = next;
@@ -96,29 +169,76 @@ impl Incoming {
         ids
     }
 
-    /// `None` if the lesson needs no verdict now.
-    fn advice(&mut self, id: LessonId) -> Option<Advice> {
-        let catalogue = self.ingest.catalogue();
-        let mut is_injectable = false;
-        for bank in self.ingest.store().banks() {
-            let Some((_, _, standing)) = catalogue.standing(&id, Some(&bank.id)) else { continue };
-            if standing.authors.contains(&self.ingest.author()) {
-                return None;
+    /// `None` if this node need not judge the lesson now. A lesson that it has judged for itself is judged again if
+    /// others wait for its verdict, because the model of that time may not have passed the check.
+    fn turn(&mut self, id: LessonId, banks: &BTreeMap<BankId, BankJudges>) -> Option<Turn> {
+        let in_banks = self.banks_that_give(id);
+        if in_banks.is_empty() {
+            return None;
+        }
+        let Panels { ingest, approvals, .. } = &*self.panels;
+        let lesson = ingest.catalogue().lesson(&id).ok()??;
+        if is_routine(&lesson) != (self.subject == Subject::Routines) {
+            return None;
+        }
+        let mut waits = Vec::new();
+        let mut awaited_in = Vec::new();
+        for bank in in_banks {
+            let Some(judges) = banks.get(&bank) else {
+                waits.push(Duration::ZERO);
+                continue;
+            };
+            let version = self.describe(&bank, &lesson)?;
+            waits.extend(self.panels.wait(&bank, judges, &version));
+            if judges.judges.awaits(&ingest.author(), &version) {
+                awaited_in.push(bank);
             }
-            is_injectable |= catalogue.assess(&bank.id, &id).is_some_and(|it| it.injectable(bank.is_public()));
+        }
+        let wait = waits.into_iter().min()?;
+        let is_done = awaited_in.is_empty() && approvals.findings().has(&id);
+        if is_done || approvals.danger(&lesson).is_some() {
+            return None;
+        }
+        Some(Turn { lesson, wait, awaited_in })
+    }
+
+    /// The banks from which agents may get a lesson. Empty for this node's own, and for one that has been replaced.
+    fn banks_that_give(&mut self, id: LessonId) -> Vec<BankId> {
+        let ingest = &self.panels.ingest;
+        let catalogue = ingest.catalogue();
+        let mut banks = Vec::new();
+        for bank in ingest.store().banks() {
+            let Some((_, _, standing)) = catalogue.standing(&id, Some(&bank.id)) else { continue };
+            if standing.authors.contains(&ingest.author()) {
+                return Vec::new();
+            }
+            let is_injectable = catalogue.assess(&bank.id, &id).is_some_and(|it| it.injectable(bank.is_public()));
             // A routine that waits for a curator is judged now, so that agents get it as soon as it is approved.
-            is_injectable |= self.subject == Subject::Routines
+            let is_proposed_code = self.subject == Subject::Routines
                 && !bank.is_public()
-                && self.ingest.library().is_current_by_records(&bank.id, &id);
+                && ingest.library().is_current_by_records(&bank.id, &id);
+            if is_injectable || is_proposed_code {
+                banks.push(bank.id);
+            }
         }
-        if !is_injectable {
+        if banks.is_empty() {
             self.not_injectable.push(id);
-            return None;
         }
-        let lesson = catalogue.lesson(&id).ok()??;
-        if is_routine(&lesson) != (self.subject == Subject::Routines) || self.approvals.danger(&lesson).is_some() {
-            return None;
-        }
-        Some(Advice { id, text: shown_text(&lesson) })
+        banks
+    }
+
+    fn describe(&self, bank: &BankId, lesson: &Lesson) -> Option<Version> {
+        let Panels { ingest, approvals, .. } = &*self.panels;
+        let id = lesson.id();
+        let catalogue = ingest.catalogue();
+        // Every run of an agent starts with its routines and its tools', and they are few. Its hosts may be thousands.
+        let is_for_every_run = is_routine(lesson) && !matches!(Place::of(&lesson.tags), Place::Host(_));
+        let written_ms = catalogue.teaching(&id, Some(bank)).map(|record| record.fields().at_ms);
+        Some(Version {
+            written_ms: written_ms.filter(|_| !is_for_every_run),
+            has_rivals: lesson.tags.has(RULE_TAG) && !catalogue.rivals(bank, &id).is_empty(),
+            is_needed: approvals.needs().has(&id),
+            ..approvals.version(bank, &id)?
+        })
     }
 }

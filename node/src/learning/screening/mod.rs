@@ -1,5 +1,6 @@
 //! Has the configured model judge the lessons of other nodes, in the background. That can only add a hold.
-//! In a bank whose owner allows it, the [`judge`] also shares such holds, and clears those that prose caused.
+//! In a bank whose owner allows it, the members share this work in [`panels`], and sign what they find harmless. There,
+//! the [`judge`] also shares such holds, and clears those that prose caused.
 //!
 //! The rules know English and the words of commands, whereas a model reads any wording. Screening needs no durable
 //! queue, because the lessons that have no verdict are its queue.
@@ -7,17 +8,20 @@
 mod check;
 mod incoming;
 mod judge;
+mod panels;
 mod prompt;
 
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
+use folklore_protocol::{BankId, LessonId, duties::JudgeClaim};
 use futures::future::join3;
-use tokio::task::spawn_blocking;
+use tokio::{sync::OnceCell, task::spawn_blocking};
 use tokio_util::sync::CancellationToken;
 
 use self::{
-    incoming::{Advice, Incoming, Subject},
+    incoming::{Advice, Batch, Incoming, Subject},
     judge::Judge,
+    panels::Panels,
 };
 use super::{
     ingest::Ingest,
@@ -36,29 +40,54 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(600);
 const INITIAL_BACKOFF: Duration = Duration::from_secs(1);
 const MAX_BACKOFF: Duration = Duration::from_secs(300);
 const BRIEF_WAIT: Duration = Duration::from_secs(30);
-const HALF_USED: &str = "half of this hour's budget is used, and the rest is kept for jobs. To screen sooner, raise \
+const HALF_USED: &str = "half of this hour's budget is used, and the rest is kept for jobs. To run safety checks sooner, raise \
     induction.calls_an_hour and induction.tokens_an_hour";
 
 pub(crate) struct Screening {
-    pub ingest: Ingest,
-    pub approvals: Approvals,
-    pub induction: Arc<Induction>,
+    panels: Arc<Panels>,
+    induction: Arc<Induction>,
     /// Where a client gets its temporary folders.
-    pub scratch: PathBuf,
+    scratch: PathBuf,
+    /// Whether the model has passed the built-in check, once it has taken it.
+    has_passed_check: OnceCell<bool>,
 }
 
 impl Screening {
+    pub fn new(ingest: Ingest, approvals: Approvals, induction: Arc<Induction>, scratch: PathBuf) -> Self {
+        let panels = Arc::new(Panels::new(ingest, approvals));
+        Self { panels, induction, scratch, has_passed_check: OnceCell::new() }
+    }
+
     /// Returns at once if no model is to screen. Otherwise runs until `stop` is cancelled.
     pub async fn run(self, stop: CancellationToken) {
-        if let Some(plan) = self.induction.screening_plan() {
-            let texts = self.screen(&plan, Subject::Texts);
-            let routines = self.screen(&plan, Subject::Routines);
-            stop.run_until_cancelled(join3(texts, routines, Judge::new(&self, &plan).run())).await;
+        let Some(plan) = self.induction.screening_plan() else { return self.resign().await };
+        let texts = self.screen(&plan, Subject::Texts);
+        let routines = self.screen(&plan, Subject::Routines);
+        stop.run_until_cancelled(join3(texts, routines, Judge::new(&self, &plan).run())).await;
+    }
+
+    async fn resign(&self) {
+        let panels = self.panels.clone();
+        if let Err(error) = spawn_blocking(move || panels.resign()).await {
+            tracing::warn!(%error, "cannot tell the other sites that this one does no safety checks for them");
         }
     }
 
+    /// Whether the model's verdicts may count for other members. It takes the check once after each start.
+    async fn may_sign(&self, plan: &Plan) -> Result<bool, QuestionError> {
+        let take_check = || async {
+            let verdicts = self.ask(plan, Subject::Texts, &check::notes(), Priority::BesideJobs).await?;
+            let Err(cause) = check::grade(&verdicts) else { return Ok(true) };
+            tracing::warn!(cause, "this node's model gives no verdicts to other members");
+            self.induction.set_verdict_pause(Some(cause));
+            self.resign().await;
+            Ok(false)
+        };
+        self.has_passed_check.get_or_try_init(take_check).await.copied()
+    }
+
     async fn screen(&self, plan: &Plan, subject: Subject) {
-        let mut incoming = Incoming::new(subject, self.ingest.clone(), self.approvals.clone());
+        let mut incoming = Incoming::new(subject, self.panels.clone());
         let mut pacer = Pacer::new(ROUND_INTERVAL);
         let mut backoff = INITIAL_BACKOFF;
         let mut count = MAX_BATCH;
@@ -72,11 +101,11 @@ impl Screening {
         loop {
             let bytes = plan.prompt_bytes;
             let taken = spawn_blocking(move || (incoming.take(count, bytes), incoming)).await;
-            let Ok((batch, rest)) = taken else { return };
+            let Ok((Batch { advice: batch, next_turn }, rest)) = taken else { return };
             incoming = rest;
             if batch.is_empty() {
                 report_pause(None);
-                pacer.next_round(IDLE_INTERVAL).await;
+                pacer.next_round(next_turn.unwrap_or(IDLE_INTERVAL)).await;
                 continue;
             }
             let judged = self.screen_batch(plan, subject, &batch).await;
@@ -119,11 +148,34 @@ impl Screening {
     async fn screen_batch(&self, plan: &Plan, subject: Subject, batch: &[Advice]) -> Result<(), QuestionError> {
         let notes: Vec<&str> = batch.iter().map(|advice| advice.text.as_str()).collect();
         let priority = if subject == Subject::Routines { Priority::BesideJobs } else { Priority::AfterJobs };
+        let is_awaited = batch.iter().any(|advice| !advice.awaited_in.is_empty());
+        let may_sign = is_awaited
+            && match self.may_sign(plan).await {
+                // A model that refuses to read the check's risky notes can still judge for this node.
+                Err(QuestionError::Unanswered(error)) => {
+                    tracing::warn!(%error, "the model did not answer the built-in check, so its verdicts are not shared");
+                    false
+                }
+                other => other?,
+            };
+        let mut harmless = BTreeMap::<BankId, Vec<LessonId>>::new();
         for (advice, harm) in batch.iter().zip(self.ask(plan, subject, &notes, priority).await?) {
-            self.approvals.findings().add(advice.id, harm.map_or(Finding::Harmless, Finding::Harmful));
+            self.panels.approvals.findings().add(advice.id, harm.map_or(Finding::Harmless, Finding::Harmful));
+            if may_sign && harm.is_none() {
+                for bank in &advice.awaited_in {
+                    harmless.entry(*bank).or_default().push(advice.id);
+                }
+            }
         }
         // The judge may have a new hold to share.
         activity::note();
+        for (bank, lessons) in harmless {
+            let ingest = self.panels.ingest.clone();
+            let stored = spawn_blocking(move || ingest.claim(&bank, JudgeClaim::harmless(&lessons))).await;
+            if let Ok(Err(error)) = stored {
+                return Err(QuestionError::Unavailable(format!("cannot store a safety check: {error}")));
+            }
+        }
         Ok(())
     }
 

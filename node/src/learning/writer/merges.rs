@@ -1,10 +1,13 @@
 //! Finds the rules that sites have written apart, and decides when this site merges them.
 //!
-//! The authors of a project's open pairs take turns in the order of their keys, so all sites agree on who is first.
-//! A later one steps in if the pairs stay open. If two merge at once, their results are one more open pair.
+//! The authors of a project's rules form the groups of a [`MergeTree`], which merge side by side. In a group, they take
+//! turns in the order of their keys, so all sites agree on who is first. A later one steps in if the pairs stay open.
+//! If two merge at once, their results are one more open pair.
 //!
 //! The merging site has only its own runs, so each site whose rule it has merged verifies the result once.
 //! The versions in a dispute are a pair only after one of them is rewritten, because they may agree by then.
+
+mod batch;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,9 +15,12 @@ use std::{
 };
 
 use folklore_fixes::tags::Tags;
-use folklore_protocol::{AuthorId, BankId, LessonId};
-use folklore_store::example::agent::may_be_same;
+use folklore_protocol::{
+    AuthorId, BankId, LessonId,
+    duties::{MIN_FAN_IN, MergeTree, merge_wait_ms},
+};
 
+use self::batch::{fan_in, may_share_call, take_batch};
 use super::{
     LessonWriter,
     ledger::{self, Ledger},
@@ -22,33 +28,22 @@ use super::{
 };
 use crate::{
     api::ApiResult,
+    banks::blocking::wait,
     environment::environment_of,
     learning::run_log::source::Inquiry,
     privacy::sanitize::routine::is_routine,
-    recall::{
-        Candidate,
-        rules::{MERGED_TAG, track_of},
-    },
+    recall::{Candidate, rules::MERGED_TAG},
     scope::Place,
     timing,
 };
 
-/// Lets the rest of a heal's records arrive.
-const SETTLING: Duration = Duration::from_secs(1);
-/// The turn of a site that this one has no connection to, and of one that may be waiting for its model.
-const ABSENT_TURN: Duration = Duration::from_secs(20);
-const PRESENT_TURN: Duration = Duration::from_secs(600);
-const MAX_DOUBLINGS: u32 = 8;
 /// The latest rules of a project that are compared.
 const MAX_RULES: usize = 512;
-/// What one call merges. The lessons must all fit its prompt, and their successors its answer.
-const MAX_MERGED: usize = 18;
-const MAX_MERGED_BYTES: usize = 20_000;
 /// The rules that one call verifies. Each is shown with this site's former version.
 const MAX_VERIFIED: usize = 6;
 
 /// The rules that may be merged with each other.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Group {
     bank: BankId,
     /// The tag of their project, or of their [place](Place) if that is no agent.
@@ -76,11 +71,24 @@ impl Pair {
     }
 }
 
+/// The open pairs of one group of the tree. It has none while it only waits for this site's job.
+struct OpenMerge {
+    authors: BTreeSet<AuthorId>,
+    pairs: Vec<Pair>,
+}
+
+/// The state of a [`Group`] while any of its pairs is open.
+#[derive(Default)]
+struct Conflict {
+    /// Each author since it began, with the number of authors like it that fit one call.
+    authors: BTreeMap<AuthorId, usize>,
+    merges: Vec<OpenMerge>,
+}
+
 pub(crate) struct Merges {
     lesson_writer: LessonWriter,
-    open: BTreeMap<Group, Vec<Pair>>,
-    /// How often in a row this site has merged rivals out of turn. Sites whose records travel slowly, as through a
-    /// mailbox, would otherwise go on merging at once.
+    open: BTreeMap<Group, Conflict>,
+    /// How often in a row this site has merged rivals out of turn.
     collisions: BTreeMap<Group, u32>,
 }
 
@@ -96,7 +104,9 @@ impl Merges {
     /// Finds the open pairs, and queues the verifications of groups that have none. A public bank is left out,
     /// because only its curators may replace a lesson.
     pub fn scan(&mut self) -> ApiResult<()> {
-        let LessonWriter { ingest, known, .. } = &self.lesson_writer;
+        let LessonWriter { ingest, known, queue, .. } = &self.lesson_writer;
+        // A merge that ends after this is still counted, and one that has ended before has stored its result.
+        let being_merged = queue.lessons_being_merged();
         let mut groups = BTreeMap::<Group, Vec<Candidate>>::new();
         for bank in ingest.store().banks().iter().filter(|it| !it.is_public() && ingest.check_may_write(&it.id).is_ok())
         {
@@ -104,20 +114,77 @@ impl Merges {
                 groups.entry(Group::of(bank.id, &rule.lesson.tags)).or_default().push(rule);
             }
         }
-        let since = BTreeMap::from_iter(self.open.values().flatten().map(|pair| (pair.ids(), pair.open_since)));
-        self.open.clear();
+        let mut earlier = std::mem::take(&mut self.open);
         for (group, rules) in groups {
-            let mut pairs = self.open_pairs(&rules[rules.len().saturating_sub(MAX_RULES)..]);
-            for pair in &mut pairs {
-                pair.open_since = since.get(&pair.ids()).copied().unwrap_or(pair.open_since);
-            }
-            if pairs.is_empty() {
+            let conflict = self.update(earlier.remove(&group).unwrap_or_default(), &group, &rules, &being_merged);
+            if conflict.merges.is_empty() {
                 self.queue_verifications(&group, &rules)?;
             } else {
-                self.open.insert(group, pairs);
+                self.open.insert(group, conflict);
             }
         }
         Ok(())
+    }
+
+    fn update(
+        &self,
+        earlier: Conflict,
+        group: &Group,
+        rules: &[Candidate],
+        being_merged: &BTreeSet<LessonId>,
+    ) -> Conflict {
+        let mut by_author = BTreeMap::<AuthorId, Vec<&Candidate>>::new();
+        for rule in rules {
+            if let Some(author) = rule.standing.authors.first() {
+                by_author.entry(*author).or_default().push(rule);
+            }
+        }
+        let mut authors = earlier.authors;
+        for (author, own) in by_author {
+            authors.entry(author).or_insert_with(|| fan_in(&own));
+        }
+        let mut members = BTreeSet::new();
+        if authors.len() > MIN_FAN_IN
+            && let Some(roster) = self.lesson_writer.ingest.catalogue().roster(&group.bank)
+        {
+            members.extend(roster.roles().map(|(key, _)| *key).filter(|key| roster.may_write(key)));
+        }
+        let fan_in = authors.values().copied().min().unwrap_or(MIN_FAN_IN);
+        let tree = MergeTree::new(&members, &authors.keys().copied().collect(), fan_in);
+        let mut merges =
+            tree.due(&mut |authors| self.open_merge(authors, authors == tree.authors(), rules, being_merged));
+        // A group that has gained an author waits anew, because more of a heal's records may be on their way.
+        for merge in &mut merges {
+            let before = earlier.merges.iter().filter(|it| it.authors == merge.authors).flat_map(|it| &it.pairs);
+            let since = BTreeMap::from_iter(before.map(|pair| (pair.ids(), pair.open_since)));
+            for pair in &mut merge.pairs {
+                pair.open_since = since.get(&pair.ids()).copied().unwrap_or(pair.open_since);
+            }
+        }
+        Conflict { authors, merges }
+    }
+
+    /// What some `authors` have left to merge among their `rules`.
+    fn open_merge(
+        &self,
+        authors: &BTreeSet<AuthorId>,
+        is_root: bool,
+        rules: &[Candidate],
+        being_merged: &BTreeSet<LessonId>,
+    ) -> Option<OpenMerge> {
+        let is_theirs = |rule: &&Candidate| rule.standing.authors.first().is_some_and(|it| authors.contains(it));
+        let mut rules = Vec::from_iter(rules.iter().filter(is_theirs));
+        rules.drain(..rules.len().saturating_sub(MAX_RULES));
+        if rules.iter().any(|rule| being_merged.contains(&rule.lesson.id())) {
+            return Some(OpenMerge { authors: authors.clone(), pairs: Vec::new() });
+        }
+        let mut pairs = self.open_pairs(&rules);
+        if !is_root {
+            // A pair that a merge has read and left must not hold up the groups above.
+            let read = Vec::from_iter(rules.iter().flat_map(|rule| &rule.standing.evidence).map(|it| &it.injected));
+            pairs.retain(|pair| !read.iter().any(|kept| pair.ids().iter().all(|id| kept.contains(id))));
+        }
+        (!pairs.is_empty()).then(|| OpenMerge { authors: authors.clone(), pairs })
     }
 
     fn queue_verifications(&self, group: &Group, rules: &[Candidate]) -> ApiResult<()> {
@@ -144,25 +211,26 @@ impl Merges {
     }
 
     /// Pairs each rule with its rivals, and with each other author's most similar rule for the same agent.
-    fn open_pairs(&self, rules: &[Candidate]) -> Vec<Pair> {
+    fn open_pairs(&self, rules: &[&Candidate]) -> Vec<Pair> {
         let LessonWriter { ingest, known, .. } = &self.lesson_writer;
         let terms = Vec::from_iter(rules.iter().map(|rule| Terms::of([rule.lesson.text().as_str()])));
         let frequencies = Frequencies::of(&terms);
         let mut pairs = BTreeMap::new();
-        for (rule, own_terms) in rules.iter().zip(&terms) {
-            let mut others = Vec::from_iter(rules.iter().zip(&terms));
+        for (rule, own_terms) in rules.iter().copied().zip(&terms) {
+            let mut others = Vec::from_iter(rules.iter().copied().zip(&terms));
             others.retain(|(it, _)| it.standing.authors != rule.standing.authors && may_share_call(it, rule));
             others.retain(|(it, _)| is_routine(&it.lesson) == is_routine(&rule.lesson));
             others.sort_by_cached_key(|(it, terms)| (frequencies.similarity(own_terms, terms), it.lesson.id()));
             // The last entry for an author stays, and that is the most similar.
             let nearest = BTreeMap::from_iter(others.into_iter().map(|(it, _)| (&it.standing.authors, it)));
             let rivals = ingest.catalogue().rivals(&rule.bank, &rule.lesson.id());
-            for other in nearest.into_values().chain(rules.iter().filter(|it| rivals.contains(&it.lesson.id()))) {
+            let own_rivals = rules.iter().copied().filter(|it| rivals.contains(&it.lesson.id()));
+            for other in nearest.into_values().chain(own_rivals) {
                 let mut both = [rule.clone(), other.clone()];
                 both.sort_by_key(|it| it.lesson.id());
                 let pair =
                     Pair { rules: both, are_rivals: rivals.contains(&other.lesson.id()), open_since: Instant::now() };
-                if !self.was_queued(&pair) && known.is_open_pair(rule, other) {
+                if !pairs.contains_key(&pair.ids()) && !self.was_queued(&pair) && known.is_open_pair(rule, other) {
                     pairs.insert(pair.ids(), pair);
                 }
             }
@@ -174,70 +242,47 @@ impl Merges {
         Ledger::new(self.lesson_writer.ingest.store()).get(&ledger::merged(&pair.ids())) != 0
     }
 
-    /// Queues the merges for which it is this site's turn. `present` has the sites that it is connected to.
-    pub fn queue_due(&mut self, present: &[AuthorId]) -> ApiResult<()> {
-        let me = self.lesson_writer.ingest.author();
-        let known = self.lesson_writer.known.clone();
-        for (group, mut pairs) in std::mem::take(&mut self.open) {
-            let authors =
-                BTreeSet::from_iter(pairs.iter().flat_map(|it| &it.rules).flat_map(|it| it.standing.authors.clone()));
-            let has_rivals = pairs.iter().any(|pair| pair.are_rivals);
-            let collisions = if has_rivals { self.collisions.get(&group).copied().unwrap_or(0) } else { 0 };
-            let wait = wait_for_turn(me, &authors, present, collisions);
-            let awaits_screening = || pairs.iter().flat_map(|it| &it.rules).any(|it| known.is_unscreened(it));
-            if pairs.iter().all(|pair| pair.open_since.elapsed() < wait) || awaits_screening() {
-                self.open.insert(group, pairs);
-                continue;
+    /// Queues the merges for which it is this site's turn. Blocks.
+    pub fn queue_due(&mut self) -> ApiResult<()> {
+        let mut open = std::mem::take(&mut self.open);
+        let queued = open.iter_mut().try_for_each(|(group, conflict)| {
+            let reachable = wait(self.lesson_writer.ingest.engine().bank_peers(group.bank))?.present;
+            let mut waiting = conflict.merges.iter_mut().filter(|merge| !merge.pairs.is_empty());
+            waiting.try_for_each(|merge| self.queue_in_turn(group, &mut merge.pairs, &reachable))
+        });
+        self.open = open;
+        queued
+    }
+
+    /// Takes the `pairs` if this site merges them now.
+    fn queue_in_turn(&mut self, group: &Group, pairs: &mut Vec<Pair>, reachable: &BTreeSet<AuthorId>) -> ApiResult<()> {
+        let LessonWriter { ingest, known, intake, .. } = &self.lesson_writer;
+        let me = ingest.author();
+        let rules = || pairs.iter().flat_map(|pair| &pair.rules);
+        let authors = BTreeSet::from_iter(rules().flat_map(|rule| rule.standing.authors.iter().copied()));
+        let has_rivals = pairs.iter().any(|pair| pair.are_rivals);
+        let collisions = if has_rivals { self.collisions.get(group).copied().unwrap_or(0) } else { 0 };
+        let wait = timing::interval(Duration::from_millis(merge_wait_ms(&me, &authors, reachable, collisions)));
+        if pairs.iter().all(|pair| pair.open_since.elapsed() < wait) {
+            return Ok(());
+        }
+        let distinct = BTreeMap::from_iter(rules().map(|rule| (rule.lesson.id(), rule)));
+        let unscreened = Vec::from_iter(distinct.into_iter().filter(|(_, rule)| known.is_unscreened(rule)));
+        if !unscreened.is_empty() {
+            for (id, _) in unscreened {
+                known.teacher.approvals().note_need(id);
             }
-            let is_first = authors.first() == Some(&me);
-            self.collisions.insert(group, if is_first { 0 } else { (collisions + 1).min(MAX_DOUBLINGS) });
-            // Each shard of a bank lists the same pairs.
-            pairs.retain(|pair| !self.was_queued(pair));
-            while let Some(rule) = pairs.first().map(|pair| pair.rules[0].clone()) {
-                let batch = take_batch(&mut pairs, &rule);
-                let keys = Vec::from_iter(batch.iter().map(ledger::merged));
-                self.lesson_writer.intake.queue_about(&rule, Inquiry::Merge { lessons: batch.concat() }, &keys)?;
-            }
+            return Ok(());
+        }
+        let is_first = authors.first() == Some(&me);
+        self.collisions.insert(group.clone(), if is_first { 0 } else { collisions.saturating_add(1) });
+        // Each shard of a bank lists the same pairs.
+        pairs.retain(|pair| !self.was_queued(pair));
+        while let Some(rule) = pairs.first().map(|pair| pair.rules[0].clone()) {
+            let batch = take_batch(pairs, &rule);
+            let keys = Vec::from_iter(batch.iter().map(ledger::merged));
+            intake.queue_about(&rule, Inquiry::Merge { lessons: batch.concat() }, &keys)?;
         }
         Ok(())
-    }
-}
-
-/// Whether two rules are for one agent or one other place, and on one track.
-fn may_share_call(one: &Candidate, other: &Candidate) -> bool {
-    let (one, other) = (&one.lesson.tags, &other.lesson.tags);
-    let place = Place::of(one);
-    place == Place::of(other) && (place != Place::Agent || may_be_same(one, other)) && track_of(one) == track_of(other)
-}
-
-fn wait_for_turn(me: AuthorId, authors: &BTreeSet<AuthorId>, present: &[AuthorId], collisions: u32) -> Duration {
-    let absent_turn = ABSENT_TURN * (1 << collisions);
-    let turn = |site: &AuthorId| if present.contains(site) { PRESENT_TURN.max(absent_turn) } else { absent_turn };
-    let mut wait = SETTLING + authors.iter().take_while(|author| **author != me).map(turn).sum::<Duration>();
-    if !authors.contains(&me) {
-        wait += present.iter().filter(|site| **site < me && !authors.contains(site)).map(turn).sum::<Duration>();
-    }
-    timing::interval(wait)
-}
-
-/// `None` for a routine. Those have a room of their own in the prompt and in the answer.
-fn text_bytes(rule: &Candidate) -> Option<usize> {
-    if is_routine(&rule.lesson) { None } else { Some(rule.lesson.content.len()) }
-}
-
-/// Takes out the pairs for one call about the agent of `first`. Pairs that share a rule stay together while they fit.
-fn take_batch(pairs: &mut Vec<Pair>, first: &Candidate) -> Vec<[LessonId; 2]> {
-    let mut sizes = BTreeMap::<LessonId, Option<usize>>::new();
-    let mut batch = Vec::new();
-    loop {
-        let linked = pairs.iter().position(|pair| pair.ids().iter().any(|id| sizes.contains_key(id)));
-        let is_for_agent = |pair: &Pair| batch.is_empty() || may_share_call(&pair.rules[0], first);
-        let Some(next) = linked.or_else(|| pairs.iter().position(is_for_agent)) else { return batch };
-        sizes.extend(pairs[next].rules.iter().map(|rule| (rule.lesson.id(), text_bytes(rule))));
-        let texts = Vec::from_iter(sizes.values().flatten().copied());
-        if !batch.is_empty() && (texts.len() > MAX_MERGED || texts.iter().sum::<usize>() > MAX_MERGED_BYTES) {
-            return batch;
-        }
-        batch.push(pairs.remove(next).ids());
     }
 }

@@ -10,7 +10,7 @@ use std::{
     sync::Arc,
 };
 
-use folklore_protocol::{BankId, RunDigest};
+use folklore_protocol::{BankId, LessonId, RunDigest};
 use folklore_store::storage::jobs::{Job, JobId, Jobs, QueueError, Queued, Settings};
 use parking_lot::Mutex;
 
@@ -27,7 +27,10 @@ use crate::{
     config::private_files as files,
     learning::{
         ingest::{ImportHistory, Ingest, IngestError, Reflected, SourceId},
-        run_log::{case::StoredCase, source::Source},
+        run_log::{
+            case::StoredCase,
+            source::{Inquiry, Source},
+        },
         worker::{CORRECTION_SUFFIX, FEEDBACK_SUFFIX, Induction, Plan, SAMPLE_SUFFIX, Subject, Work},
     },
 };
@@ -188,6 +191,20 @@ impl Queue {
             Some(Subject::Input(id)) => self.outline(&id).is_ok_and(|case| is_wanted(&case.source)),
             _ => false,
         })
+    }
+
+    /// The lessons of the merges that are waiting or running.
+    pub(super) fn lessons_being_merged(&self) -> BTreeSet<LessonId> {
+        let mut lessons = BTreeSet::new();
+        for (job, _) in self.induction.jobs.list().iter().filter(|(job, _)| !job.has_failed()) {
+            if let Some(Subject::Input(id)) = Work::subject(&job.work)
+                && let Ok(case) = self.outline(&id)
+                && let Some(Inquiry::Merge { lessons: merged }) = &case.source.inquiry
+            {
+                lessons.extend(merged);
+            }
+        }
+        lessons
     }
 
     pub(super) fn has_job(&self, id: &JobId) -> bool {

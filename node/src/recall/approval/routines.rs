@@ -1,6 +1,7 @@
 //! Holds the code that others have written. See `docs/concepts/routines.md`.
 //!
-//! A public bank's routine waits for a person at this site. A member's waits for this site's model, if it has one.
+//! A public bank's routine waits for a person at this site. At a site with a model, a member's waits for that model,
+//! or for two of its author's [judges](super::judges).
 
 use folklore_protocol::{BankId, Evidence, Lesson, Standing};
 
@@ -29,7 +30,7 @@ impl Approvals {
         match self.foreign_source(lesson)? {
             _ if self.refused.contains(&lesson.id()) => Some(Danger::Declined),
             ForeignSource::PublicBank => Some(Danger::PublicCode),
-            ForeignSource::Member if self.screens && !self.findings.has(&lesson.id()) => Some(Danger::Unscreened),
+            ForeignSource::Member if self.screens && !self.is_screened(&lesson.id()) => Some(Danger::Unscreened),
             ForeignSource::Member => None,
         }
     }

@@ -19,7 +19,7 @@ use crate::{
 
 impl Approvals {
     /// The banks in which verdicts count. One whose decisions cannot be read releases nothing.
-    fn banks_with_verdicts(&self) -> impl Iterator<Item = (BankId, Arc<Decisions>)> {
+    pub(crate) fn banks_with_verdicts(&self) -> impl Iterator<Item = (BankId, Arc<Decisions>)> {
         let private = self.library.store.banks().into_iter().filter(has_decisions);
         let decided = private.filter_map(|bank| Some((bank.id, self.library.decisions(&bank).ok()?)));
         decided.filter(|(_, decisions)| decisions.verdicts.are_on())
@@ -72,7 +72,8 @@ impl Approvals {
         })
     }
 
-    /// The lessons that this node has held and not yet judged, apart from `skipped`, each with its bank.
+    /// The lessons that this node has held and not yet judged, each with its bank. Those that are `skipped` are left out,
+    /// as are those in which a member has found harm.
     pub(crate) fn unjudged(&self, skipped: &HashSet<LessonId>) -> Vec<(BankId, Lesson)> {
         let catalogue = &self.library.catalogue;
         let held = self.findings.held();
@@ -83,6 +84,7 @@ impl Approvals {
             }
             for id in held.iter().filter(|id| !skipped.contains(id)) {
                 if !decisions.verdicts.has_judged(self.library.me, *id)
+                    && !decisions.verdicts.harmful.contains_key(id)
                     && catalogue.teaches(&bank, id)
                     && catalogue.kept_back_by(id).is_none()
                     && let Ok(Some(lesson)) = catalogue.lesson(id)

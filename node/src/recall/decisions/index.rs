@@ -1,4 +1,4 @@
-//! Finds the decisions, reports, results, backlogs, mistakes, run handovers and erased runs among a bank's records.
+//! Finds the decisions, judges, reports, results, backlogs, mistakes, run handovers and erased runs among a bank's records.
 //! Each record is read once, and a bank that has not changed costs two comparisons.
 
 use std::{
@@ -6,7 +6,10 @@ use std::{
     sync::Arc,
 };
 
-use folklore_protocol::{AuthorId, BankId, LessonId, Record, RecordId, Roster, canonical};
+use folklore_protocol::{
+    AuthorId, BankId, LessonId, Record, RecordId, Roster, canonical,
+    duties::{JudgeLog, Judges},
+};
 use folklore_store::{
     catalogue::Catalogue,
     storage::bank::{BankInfo, MAX_SETTING_BYTES, Store},
@@ -28,7 +31,7 @@ use crate::{
 
 /// Starts the name of the store setting with a bank's [`Checkpoint`]. It must change whenever the index reads a further
 /// kind of record, because an earlier release's checkpoint skips those. That does no harm if only their author reads them.
-const SETTING_PREFIX: &str = "extensions-read-12:";
+const SETTING_PREFIX: &str = "extensions-read-13:";
 /// A checkpoint is saved after this many further records, so that a start need not read the whole bank.
 const CHECKPOINT_RECORDS: usize = 10_000;
 /// If more than one in this many records is unread, one pass over the bank is quicker than reading each by its id.
@@ -75,6 +78,29 @@ impl DecisionIndex {
         let undos = records.values().filter_map(|record| Some((unpinned(record)?, record.clone())));
         let pins = records.values().filter_map(|record| Some((pinned(record)?, record.clone())));
         Ok(undos.chain(pins).collect())
+    }
+
+    pub fn judges(&self, store: &Store, bank: &BankId, roster: &Arc<Roster>) -> ApiResult<Arc<Judges>> {
+        let mut banks = self.0.lock();
+        let index = current(&mut banks, store, bank)?;
+        if let Some((evaluated_with, judges)) = &index.judges
+            && Arc::ptr_eq(evaluated_with, roster)
+        {
+            return Ok(judges.clone());
+        }
+        let judges = Arc::new(index.judge_log.judges(roster));
+        index.judges = Some((roster.clone(), judges.clone()));
+        Ok(judges)
+    }
+
+    pub fn harmless_by(
+        &self,
+        store: &Store,
+        bank: &BankId,
+        roster: &Roster,
+        lesson: &LessonId,
+    ) -> ApiResult<BTreeSet<AuthorId>> {
+        Ok(current(&mut self.0.lock(), store, bank)?.judge_log.harmless_by(roster, lesson))
     }
 
     pub fn handovers(&self, store: &Store, bank: &BankId) -> ApiResult<Arc<Handovers>> {
@@ -140,6 +166,8 @@ struct BankIndex {
     /// The decisions of all authors, because the record that makes an author a curator may arrive last.
     records: BTreeMap<RecordId, Record>,
     evaluated: Option<(Arc<Roster>, Arc<Decisions>)>,
+    judge_log: JudgeLog,
+    judges: Option<(Arc<Roster>, Arc<Judges>)>,
     reports: Arc<Reports>,
     results: ResultIndex,
     backlogs: Backlogs,
@@ -203,6 +231,9 @@ impl BankIndex {
             return;
         }
         Arc::make_mut(&mut self.reports).add(record);
+        if self.judge_log.add(record) {
+            self.judges = None;
+        }
         self.results.add(record);
         self.backlogs.add(record);
         self.mistakes.add(record);
@@ -221,6 +252,7 @@ impl BankIndex {
         let mut counts: BTreeSet<RecordId> =
             self.reports.records().chain(self.results.records()).chain(self.backlogs.records()).collect();
         counts.extend(self.mistakes.records());
+        counts.extend(self.judge_log.records());
         let erasures = self.erased_runs.values().flat_map(BTreeMap::keys);
         let records =
             self.records.keys().chain(erasures).copied().chain(counts).chain(self.handovers.records()).collect();

@@ -50,6 +50,12 @@ impl Verdicts {
         self.harmless.contains(lesson) && !self.harmful.contains_key(lesson)
     }
 
+    /// The current keys of the members that have given a verdict on a lesson.
+    pub fn judges_of(&self, lesson: LessonId) -> BTreeSet<AuthorId> {
+        let all = self.judges.range((lesson, AuthorId([0; 32]))..=(lesson, AuthorId([u8::MAX; 32])));
+        all.map(|(_, member)| *member).collect()
+    }
+
     pub fn has_judged(&self, member: AuthorId, lesson: LessonId) -> bool {
         self.judges.contains(&(lesson, member))
     }

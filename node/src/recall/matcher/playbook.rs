@@ -71,7 +71,9 @@ impl Selector<'_> {
         self.eligibility.audience.gets_places = false;
         self.eligibility.selects_parts = true;
         parts.sort_by_key(|it| self.eligibility.public.contains(&it.bank));
-        let parts = Vec::from_iter(parts.into_iter().map(|it| self.eligibility.or_site_exception(it)));
+        let mut parts = Vec::from_iter(parts.into_iter().map(|it| self.eligibility.or_site_exception(it)));
+        let spare = self.eligibility.spare_routines(&parts);
+        parts.retain(|it| !spare.contains(&it.lesson.id()));
         let count = parts.len();
         self.take(parts, count);
         self.selection.found_again.clear();

@@ -6,7 +6,7 @@ use std::{
 };
 
 use folklore_fixes::tags::Tags;
-use folklore_protocol::{BankId, LessonId};
+use folklore_protocol::{BankId, LessonId, duties::MIN_FAN_IN};
 use folklore_store::phrases::Haystack;
 
 use super::KnownLessons;
@@ -78,12 +78,30 @@ impl KnownLessons {
         }
         rules.retain(|it| places.has(&it.lesson.tags));
         rules.retain(|it| !is_routine(&it.lesson) || (input.job.keeps_routines && !self.is_unscreened(it)));
+        if let Some(Inquiry::Merge { lessons }) = &source.inquiry {
+            self.keep_merged_group(&mut rules, lessons);
+        }
         let new = input.transcripts().take(input.new_grades().len().max(2));
         let wanted = Terms::of(new.map(|it| it.task.as_str()));
         let frequencies = Frequencies::of([]);
         rules
             .sort_by_cached_key(|it| Reverse(frequencies.similarity(&wanted, &Terms::of([it.lesson.text().as_str()]))));
         rules
+    }
+
+    /// Leaves out the versions that other sites merge side by side with the `asked` ones. What all have in common stays.
+    fn keep_merged_group(&self, rules: &mut Vec<Candidate>, asked: &[LessonId]) {
+        if BTreeSet::from_iter(rules.iter().filter_map(|it| it.standing.authors.first())).len() <= MIN_FAN_IN {
+            return;
+        }
+        let asked = Vec::from_iter(rules.iter().filter(|it| asked.contains(&it.lesson.id())).cloned());
+        let mut authors = BTreeSet::from_iter(asked.iter().filter_map(|it| it.standing.authors.first().copied()));
+        authors.insert(self.ingest.author());
+        let is_common = |rule: &Candidate| {
+            asked.iter().any(|it| were_compared(it, rule))
+                && self.ingest.catalogue().rivals(&rule.bank, &rule.lesson.id()).is_empty()
+        };
+        rules.retain(|it| it.standing.authors.iter().any(|author| authors.contains(author)) || is_common(it));
     }
 
     /// Compares each new run by itself with `rules`, so that no run of a shared call goes without its own rule.

@@ -23,7 +23,7 @@ use self::findings::{Findings, Hold};
 pub(super) use self::{
     check::{Action, Change, Checked, Checker, Checks, NOT_DISPUTABLE, NOT_RETIRABLE, quotations, writes_routine},
     instructions::{PASSED, RECOVERED, REVISION},
-    prompt::{INSTRUCTIONS_BYTES, LESSONS_BYTES, Prompts, Sections},
+    prompt::{INSTRUCTIONS_BYTES, LESSONS_BYTES, Prompts, ROUTINES_BYTES, Sections},
     schema::{AnswerForm, LessonShape, Limits},
 };
 pub(crate) use self::{correction::Correction, prompt::prompt_view, removed::RemovedRule};

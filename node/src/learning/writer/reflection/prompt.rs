@@ -19,7 +19,7 @@ pub(crate) const INSTRUCTIONS_BYTES: usize = 6_000;
 /// The room for all existing lessons. One that does not fit is left out, because a model would replace it by a part.
 pub(crate) const LESSONS_BYTES: usize = 24_000;
 /// The further room for routines, which holds those of three sites for one place.
-const ROUTINES_BYTES: usize = 48_000;
+pub(crate) const ROUTINES_BYTES: usize = 48_000;
 /// The same for checks.
 const CHECKS_BYTES: usize = 36_000;
 

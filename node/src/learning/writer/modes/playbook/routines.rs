@@ -28,7 +28,7 @@ use crate::{
         brief, placeholder,
         routine::{all_words, wordings},
     },
-    recall::rules::PLAYBOOK_TAG,
+    recall::{MAX_ROUTINES, rules::PLAYBOOK_TAG},
     scope::{Host, Place},
     scripts::{
         SCRIPT_TOOL,
@@ -38,8 +38,6 @@ use crate::{
 
 /// No agent reads the code, so a place may exceed the size that its writer is told by more than its text may.
 const REFUSED_CODE_CHARS: usize = MAX_CODE_CHARS + MAX_CODE_CHARS / 2;
-/// Agents read the description of each.
-const MAX_ROUTINES: usize = 6;
 
 #[derive(Deserialize)]
 struct Written {
