@@ -7,14 +7,20 @@ use folklore_protocol::{BankId, EffectId, Incoming, QueryMessage, RecordId, mess
 use crate::disk::Stored;
 
 /// The virtual clock and the scheduled events. Events of the same instant keep the order in which they were scheduled.
-#[derive(Debug, Default)]
-pub(crate) struct EventQueue {
+#[derive(Debug)]
+pub(crate) struct EventQueue<H = Happening> {
     now_ms: u64,
     sequence: u64,
-    heap: BinaryHeap<Reverse<ScheduledEvent>>,
+    heap: BinaryHeap<Reverse<ScheduledEvent<H>>>,
 }
 
-impl EventQueue {
+impl<H> Default for EventQueue<H> {
+    fn default() -> Self {
+        Self { now_ms: 0, sequence: 0, heap: BinaryHeap::new() }
+    }
+}
+
+impl<H> EventQueue<H> {
     pub(crate) fn now_ms(&self) -> u64 {
         self.now_ms
     }
@@ -30,17 +36,17 @@ impl EventQueue {
         self.sequence
     }
 
-    pub(crate) fn schedule(&mut self, in_ms: u64, happening: Happening) {
+    pub(crate) fn schedule(&mut self, in_ms: u64, happening: H) {
         self.schedule_at(self.now_ms + in_ms, happening);
     }
 
-    pub(crate) fn schedule_at(&mut self, at_ms: u64, happening: Happening) {
+    pub(crate) fn schedule_at(&mut self, at_ms: u64, happening: H) {
         let sequence = self.next_sequence();
         self.heap.push(Reverse(ScheduledEvent { at_ms, sequence, happening }));
     }
 
     /// Removes the next event and moves the clock to it, unless it is due after `end_ms`.
-    pub(crate) fn pop_until(&mut self, end_ms: u64) -> Option<ScheduledEvent> {
+    pub(crate) fn pop_until(&mut self, end_ms: u64) -> Option<ScheduledEvent<H>> {
         if self.heap.peek()?.0.at_ms > end_ms {
             return None;
         }
@@ -208,33 +214,33 @@ impl Happening {
 
 /// Something to come, and when.
 #[derive(Debug)]
-pub(crate) struct ScheduledEvent {
+pub(crate) struct ScheduledEvent<H = Happening> {
     pub(crate) at_ms: u64,
     pub(crate) sequence: u64,
-    pub(crate) happening: Happening,
+    pub(crate) happening: H,
 }
 
-impl ScheduledEvent {
+impl<H> ScheduledEvent<H> {
     fn key(&self) -> (u64, u64) {
         (self.at_ms, self.sequence)
     }
 }
 
-impl PartialEq for ScheduledEvent {
+impl<H> PartialEq for ScheduledEvent<H> {
     fn eq(&self, other: &Self) -> bool {
         self.key() == other.key()
     }
 }
 
-impl Eq for ScheduledEvent {}
+impl<H> Eq for ScheduledEvent<H> {}
 
-impl PartialOrd for ScheduledEvent {
+impl<H> PartialOrd for ScheduledEvent<H> {
     fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl Ord for ScheduledEvent {
+impl<H> Ord for ScheduledEvent<H> {
     fn cmp(&self, other: &Self) -> std::cmp::Ordering {
         self.key().cmp(&other.key())
     }

@@ -5,7 +5,8 @@
 //!
 //! A [`scenario`] describes an [`experiment`], which runs in a [`world`]. Its events are turned into metrics by
 //! [`measure`], aggregated in [`results`] and rendered by [`report`]. [`swarm`] and [`shrink`] search for failing
-//! scenarios, and [`real`] runs a scenario on real daemons.
+//! scenarios, and [`real`] runs a scenario on real daemons. [`many_sites`] is a separate, smaller model of what
+//! a large fleet spends on safety checks and merges.
 
 pub mod agents;
 pub mod baseline;
@@ -19,6 +20,7 @@ pub mod figures;
 mod heap;
 pub mod library;
 pub mod link;
+pub mod many_sites;
 pub mod measure;
 mod number;
 pub mod observe;

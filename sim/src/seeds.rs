@@ -2,6 +2,8 @@
 //!
 //! The streams are independent, so all arms see the same tasks and faults although they send different messages.
 
+use std::ops::Range;
+
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
 
@@ -62,6 +64,11 @@ pub(crate) fn of_revision(seed: u64, task: usize) -> ChaCha8Rng {
 /// Evenly from `0..below`; 0 where that is empty. The bias of the remainder is below one in 2^32 for anything drawn here.
 pub fn below(rng: &mut ChaCha8Rng, below: u64) -> u64 {
     if below == 0 { 0 } else { rng.next_u64() % below }
+}
+
+/// Evenly from a range.
+pub(crate) fn within(rng: &mut ChaCha8Rng, range: Range<u64>) -> u64 {
+    range.start + below(rng, range.end - range.start)
 }
 
 /// Whether something that happens `ppm` times in a million happens.

@@ -129,7 +129,7 @@ pub(super) fn verdicts(verdicts: &[Verdict]) -> String {
 }
 
 /// The lines of a table whose rows are a label and right-aligned cells.
-pub(super) fn aligned(rows: &[(String, Vec<String>)]) -> Vec<String> {
+pub(crate) fn aligned(rows: &[(String, Vec<String>)]) -> Vec<String> {
     let labels = rows.iter().map(|(label, _)| label.chars().count()).max().unwrap_or(0);
     let width = |at: usize| rows.iter().filter_map(|(_, cells)| Some(cells.get(at)?.chars().count())).max();
     let line = |(label, cells): &(String, Vec<String>)| {

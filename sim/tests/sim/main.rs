@@ -17,6 +17,7 @@ mod harness;
 mod introductions;
 mod laboratory;
 mod mailbox;
+mod many_sites;
 mod measures;
 mod overlay;
 mod planted;

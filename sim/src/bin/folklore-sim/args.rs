@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args as ClapArgs, Parser, Subcommand, ValueEnum};
+use folklore_protocol::duties::{MAX_FAN_IN, MIN_FAN_IN};
 use folklore_sim::{
     plant::{Plant, PolicyBug},
     scenario::{Arm, Scenario, units},
@@ -38,6 +39,46 @@ pub(crate) enum Verb {
     Compare(CompareArgs),
     /// Run query-only members against holders that crash and hang, and report in JSON.
     QueryOnly(QueryOnlyArgs),
+    /// Count each site's model calls after a heal, in fleets of several sizes.
+    ManySites(ManySitesArgs),
+}
+
+#[derive(Debug, ClapArgs)]
+pub(crate) struct ManySitesArgs {
+    /// The fleet sizes, separated by commas.
+    #[arg(long, value_delimiter = ',', default_value = "10,100,1000")]
+    #[arg(value_parser = clap::value_parser!(u16).range(2..=2000))]
+    pub sites: Vec<u16>,
+    /// What goes wrong after the heal, separated by commas [default: nothing].
+    #[arg(long, value_delimiter = ',')]
+    pub faults: Vec<FaultName>,
+    /// The rival playbooks that fit the prompt of one merge.
+    #[arg(long, default_value_t = MAX_FAN_IN as u8)]
+    #[arg(value_parser = clap::value_parser!(u8).range(MIN_FAN_IN as i64..=MAX_FAN_IN as i64))]
+    pub fan_in: u8,
+    /// Number of seeds.
+    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..))]
+    pub seeds: u16,
+    /// The first seed.
+    #[arg(long, default_value_t = 1)]
+    pub first: u64,
+    /// Worker threads [default: all cores]. Does not affect the results.
+    #[arg(long)]
+    pub threads: Option<usize>,
+    /// Print the results as JSON.
+    #[arg(long)]
+    pub json: bool,
+}
+
+/// A fault of `many-sites`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum FaultName {
+    /// The fleet splits into three sides for five minutes.
+    Partition,
+    /// A fifth of the sites crash, and half of those never return.
+    Crashes,
+    /// The models of a tenth of the sites never answer.
+    Silent,
 }
 
 #[derive(Debug, ClapArgs)]

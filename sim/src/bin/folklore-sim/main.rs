@@ -4,6 +4,7 @@ mod args;
 mod compare;
 mod find;
 mod list;
+mod many_sites;
 mod own_agent;
 mod query_only;
 mod replay;
@@ -51,6 +52,7 @@ fn main() -> ExitCode {
         Verb::Figures => list::figures(),
         Verb::Swarm(args) => swarm::swarm(&args),
         Verb::QueryOnly(args) => query_only::run(&args),
+        Verb::ManySites(args) => many_sites::run(&args),
         Verb::Shrink(args) => shrink::shrink(&args),
         Verb::Replay(args) => replay::replay(&args),
         Verb::Compare(args) => compare::compare(&args),
