@@ -45,7 +45,7 @@ test("a lost site is the fault that `doctor` reports, and its silence is no cont
   const frozen = Date.now();
   await expect(home.locator(".notice.bad")).toContainText("new lessons stay on this node", { timeout: 90_000 });
   await expect(row).toContainText("missing");
-  await expect(home).not.toContainText(/members offline|just now/);
+  await expect(home).not.toContainText(/members offline|just now|loopback/);
   const lastContact = Date.parse((await row.getByRole("time").getAttribute("datetime")) ?? "");
   // The timeout takes 20 s, and a busy daemon may notice it late.
   expect(lastContact - frozen).toBeLessThan(8000);

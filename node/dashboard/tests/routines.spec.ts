@@ -57,7 +57,7 @@ test("another site's code is approved or declined before it can be tried again",
   await page.goto(daemon.cli("ui"));
   await open(page, "Review");
   const item = page.getByRole("listitem").filter({ hasText: "count_repairs" });
-  await expect(item).toContainText(/has not had its safety check.*It is suspended/);
+  await expect(item).toContainText(/has not had its safety check.*It is disabled/);
   await expect(item.getByRole("button")).toHaveText(["Approve", "Decline", "Dispute"]);
   await button(item, "Dispute").click();
   await expect(page.getByRole("dialog")).toContainText("every site, also its author's");
@@ -114,7 +114,7 @@ for (const [name, screen] of Object.entries(SCREENS)) {
       await page.goto(daemon.cli("ui"));
       await open(page, "Projects");
       const playbook = page.getByRole("region", { name: /^Playbook/ });
-      await expect(playbook).toContainText("It is suspended: its last 3 uses at this site have failed.");
+      await expect(playbook).toContainText("It is disabled: its last 3 uses at this site have failed.");
       await expectAccessible(page);
 
       await open(page, "Review");

@@ -78,6 +78,16 @@ fn has_last_worked(runs: Series) -> bool {
 impl Library {
     /// `None` if the lesson is no routine.
     pub fn routine_record(&self, bank: &BankId, lesson: &Lesson) -> Option<RoutineRecord> {
+        self.worded_record(bank, lesson, "disabled")
+    }
+
+    /// The record's summary in the terms of the writer's instructions.
+    pub fn routine_record_for_writer(&self, bank: &BankId, lesson: &Lesson) -> Option<String> {
+        Some(self.worded_record(bank, lesson, "suspended")?.summary)
+    }
+
+    /// `suspended` is the reader's word for a routine that new runs do not get.
+    fn worded_record(&self, bank: &BankId, lesson: &Lesson, suspended: &str) -> Option<RoutineRecord> {
         if !is_routine(lesson) {
             return None;
         }
@@ -90,7 +100,7 @@ impl Library {
         let mut summary = counts_in_words(uses, failures, wrong_runs);
         let mut remedy = None;
         if is_current {
-            summary.extend(state_in_words(state, keeps_failing(runs.here)));
+            summary.extend(state_in_words(state, keeps_failing(runs.here), suspended));
             remedy = (state == RoutineState::Suspended).then(|| how_to_retry(&id));
         }
         Some(RoutineRecord { uses, failures, state, summary, remedy })
@@ -184,11 +194,11 @@ fn counts_in_words(uses: u64, failures: u64, wrong_runs: u64) -> String {
 }
 
 /// A further sentence, if the routine keeps failing.
-fn state_in_words(state: RoutineState, fails_here: bool) -> Option<String> {
+fn state_in_words(state: RoutineState, fails_here: bool, suspended: &str) -> Option<String> {
     let consequence = match state {
         RoutineState::Untried | RoutineState::Active => return None,
-        RoutineState::Suspended => "It is suspended",
-        RoutineState::Retrying => "It was suspended, and is offered for another try",
+        RoutineState::Suspended => format!("It is {suspended}"),
+        RoutineState::Retrying => format!("It was {suspended}, and is offered for another try"),
     };
     let site = if fails_here { "this site" } else { "another site" };
     Some(format!(" {consequence}: its last {FAILED_RUNS_TO_SUSPEND} uses at {site} have failed."))

@@ -6,7 +6,7 @@ use folklore_protocol::{AuthorId, Availability, Contact, Time};
 
 use super::{
     Admin,
-    advice::{self, why_cut_off},
+    advice::{self, advice_when_cut_off},
     fleet::{self, Fleet},
 };
 use crate::{
@@ -159,9 +159,9 @@ fn summarize(
         _ if connected_peers == 0 && !needs_peer && others.iter().all(is_excused) => (BankState::Alone, None),
         _ if connected_peers == 0 => {
             let absent = snapshot.peers.iter().filter(|view| peers.iter().any(|it| it.id == view.id.to_string()));
-            let cause = why_cut_off(&absent.flat_map(|view| &view.addresses).collect::<Vec<_>>());
+            let advice = advice_when_cut_off(&Vec::from_iter(absent), remedy);
             let problem = format!(
-                "cut off: 0 of {known_peers} peers connected, so new lessons stay on this node. {cause}. {remedy}. \
+                "cut off: 0 of {known_peers} peers connected, so new lessons stay on this node. {advice}. \
                  'folklore peers' shows each error, and 'folklore peers drop ID' forgets a peer that is gone for good"
             );
             (BankState::CutOff, Some(problem))

@@ -34,7 +34,7 @@ impl KnownLessons {
             || (source.track.is_some() && asked.any(|lesson| is_routine(&lesson)))
     }
 
-    /// Whether a rule is another site's code that this one has yet to judge. A writer that kept the code would make it
+    /// Whether a rule is another site's code that has not been cleared for this one. A writer that kept the code would make it
     /// this site's own.
     pub fn is_unscreened(&self, rule: &Candidate) -> bool {
         self.teacher.approvals().holds_as_foreign_code(&rule.lesson).is_some()
@@ -42,7 +42,7 @@ impl KnownLessons {
 
     /// `None` for a lesson of text.
     pub(super) fn describe_routine(&self, Candidate { lesson, bank, .. }: &Candidate) -> Option<KnownRoutine> {
-        let record = self.ingest.library().routine_record(bank, lesson)?.summary;
+        let record = self.ingest.library().routine_record_for_writer(bank, lesson)?;
         Some(KnownRoutine { call_name: call_name(lesson), description: redacted(&lesson.task), record })
     }
 }
