@@ -118,8 +118,8 @@ def test_a_new_site_judges_only_the_hosts_that_its_agents_visit(fleet: JudgedFle
 def test_many_rivals_merge_in_groups_while_an_agent_gets_one_set_of_routines(fleet: JudgedFleet) -> None:
     offices = ["North", "South", "East", "West", "Middle", "Harbour"]
     names = ["count_keels", "count_masts"]
-    # Three sites' routines fill a prompt.
-    padding = "\n  ".join(["// This line only takes room in the prompt."] * 135)
+    # Four sites' routines fill a prompt.
+    padding = "\n  ".join(["// This line only takes room in the prompt."] * 120)
 
     def operation(name: str, marks: list[str], **fields: object) -> Json:
         code = with_line("\n  ".join([*(f"// By {mark}." for mark in marks), padding]))

@@ -82,7 +82,7 @@ def test_a_verdict_clears_prose_at_every_site_until_a_curator_overrules_it(fleet
     assert lesson in held(owner)
     owner.daemon.cli("bank", "policy", "--verdicts", "on")
     owner.daemon.cli("approve", "--revoke", lesson)
-    wait_for(lambda: "verdict" in held(judge).get(lesson, {}).get("reason", ""), "the curator's verdict")
+    wait_for(lambda: "safety check" in held(judge).get(lesson, {}).get("reason", ""), "the curator's verdict")
     assert "lid" not in owner.advice() + judge.advice()
 
 

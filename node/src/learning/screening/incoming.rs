@@ -22,6 +22,8 @@ use crate::{
 };
 
 const READ_BATCH: usize = 256;
+/// The lessons that one round looks at, so that a long history delays neither a needed lesson nor a shutdown.
+const MAX_EXAMINED: usize = 2_048;
 /// How often the lessons that no agent could be given are looked at again.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(600);
 
@@ -93,11 +95,17 @@ impl Incoming {
         self.find_new(&banks);
         let mut batch = Batch::default();
         let mut later = Vec::new();
-        while batch.advice.len() < count
+        let unexamined = self.waiting.len().saturating_sub(MAX_EXAMINED);
+        if unexamined > 0 {
+            batch.next_turn = Some(Duration::ZERO);
+        }
+        while self.waiting.len() > unexamined
+            && batch.advice.len() < count
             && batch.advice.iter().map(|advice| advice.text.len()).sum::<usize>() < bytes
             && let Some(id) = self.waiting.pop()
         {
-            let (Some(arrived), Some(turn)) = (self.arrivals.remove(&id), self.turn(id, &banks)) else { continue };
+            let Some(arrived) = self.arrivals.remove(&id) else { continue };
+            let Some(turn) = self.turn(id, &banks) else { continue };
             let left = turn.wait.saturating_sub(arrived.elapsed());
             if left.is_zero() {
                 batch.advice.push(Advice { id, text: shown_text(&turn.lesson), awaited_in: turn.awaited_in, arrived });
@@ -145,15 +153,18 @@ impl Incoming {
             }
             found.extend(ids);
         }
-        let needed = self.panels.approvals.needs().since(self.needs_read);
-        self.needs_read += needed.len();
-        found.extend(needed);
         if banks.is_empty() {
             found.retain(|id| !self.panels.approvals.findings().has(id));
         }
         let now = Instant::now();
         for id in found {
             self.add(id, now);
+        }
+        // A needed lesson goes to the front, even if it waits further back too.
+        for id in self.panels.approvals.needs().since(self.needs_read) {
+            self.needs_read += 1;
+            self.arrivals.entry(id).or_insert(now);
+            self.waiting.push(id);
         }
     }
 

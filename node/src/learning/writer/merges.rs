@@ -244,11 +244,14 @@ impl Merges {
 
     /// Queues the merges for which it is this site's turn. Blocks.
     pub fn queue_due(&mut self) -> ApiResult<()> {
+        let mut reachable = BTreeMap::new();
+        for bank in BTreeSet::from_iter(self.open.keys().map(|group| group.bank)) {
+            reachable.insert(bank, wait(self.lesson_writer.ingest.engine().bank_peers(bank))?.present);
+        }
         let mut open = std::mem::take(&mut self.open);
         let queued = open.iter_mut().try_for_each(|(group, conflict)| {
-            let reachable = wait(self.lesson_writer.ingest.engine().bank_peers(group.bank))?.present;
             let mut waiting = conflict.merges.iter_mut().filter(|merge| !merge.pairs.is_empty());
-            waiting.try_for_each(|merge| self.queue_in_turn(group, &mut merge.pairs, &reachable))
+            waiting.try_for_each(|merge| self.queue_in_turn(group, &mut merge.pairs, &reachable[&group.bank]))
         });
         self.open = open;
         queued
