@@ -404,7 +404,9 @@ impl Approvals {
 }
 
 fn needs_no_approval(id: &LessonId) -> ApiError {
-    ApiError::not_found(format!("lesson {id} needs no approval; `folklore review` lists what is pending review, and why"))
+    ApiError::not_found(format!(
+        "lesson {id} needs no approval; `folklore review` lists what is pending review, and why"
+    ))
 }
 
 /// Why every node holds the lesson until it is approved, if so.
