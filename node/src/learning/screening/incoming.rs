@@ -24,6 +24,8 @@ use crate::{
 const READ_BATCH: usize = 256;
 /// The lessons that one round looks at, so that a long history delays neither a needed lesson nor a shutdown.
 const MAX_EXAMINED: usize = 2_048;
+/// A sync without progress for this long is not waited for.
+const STALLED_SYNC: Duration = Duration::from_secs(30);
 /// How often the lessons that no agent could be given are looked at again.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(600);
 
@@ -48,6 +50,8 @@ pub(super) struct Incoming {
     /// Lessons that are not worth a call unless, for example, a curator endorses them.
     not_injectable: Vec<LessonId>,
     rechecked: Instant,
+    /// The number of [missing records](Panels::missing_records), and when it last changed.
+    missing: (usize, Instant),
 }
 
 /// A lesson with all the text that an agent may be given.
@@ -86,14 +90,22 @@ impl Incoming {
             arrivals: HashMap::new(),
             not_injectable: Vec::new(),
             rechecked: Instant::now(),
+            missing: (0, Instant::now()),
         }
     }
 
     /// Takes up to `count` of the newest lessons whose turn has come, or fewer once they have `bytes`. Blocks.
     pub fn take(&mut self, count: usize, bytes: usize) -> Batch {
+        // This comes first, so that the judges are no older than the records that it finds complete.
+        let is_syncing = self.is_syncing();
         let banks = self.panels.current();
-        self.find_new(&banks);
         let mut batch = Batch::default();
+        if is_syncing {
+            batch.next_turn = Some(STALLED_SYNC);
+        } else {
+            self.find_new(&banks);
+        }
+        self.find_needed();
         let mut later = Vec::new();
         let unexamined = self.waiting.len().saturating_sub(MAX_EXAMINED);
         if unexamined > 0 {
@@ -133,6 +145,14 @@ impl Incoming {
         });
     }
 
+    fn is_syncing(&mut self) -> bool {
+        let missing = self.panels.missing_records();
+        if missing != self.missing.0 {
+            self.missing = (missing, Instant::now());
+        }
+        missing > 0 && self.missing.1.elapsed() < STALLED_SYNC
+    }
+
     fn find_new(&mut self, banks: &BTreeMap<BankId, BankJudges>) {
         // Other judges may leave other lessons to this node.
         let judges = Vec::from_iter(banks.iter().map(|(bank, it)| (*bank, it.judges.clone())));
@@ -160,10 +180,13 @@ impl Incoming {
         for id in found {
             self.add(id, now);
         }
-        // A needed lesson goes to the front, even if it waits further back too.
+    }
+
+    /// A needed lesson goes to the front, even if it waits further back too.
+    fn find_needed(&mut self) {
         for id in self.panels.approvals.needs().since(self.needs_read) {
             self.needs_read += 1;
-            self.arrivals.entry(id).or_insert(now);
+            self.arrivals.entry(id).or_insert_with(Instant::now);
             self.waiting.push(id);
         }
     }
