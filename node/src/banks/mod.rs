@@ -22,6 +22,7 @@ pub(crate) mod shard_copy;
 mod shard_probe;
 pub(crate) mod shards;
 pub(crate) mod stored_names;
+pub(crate) mod sync_watch;
 pub(crate) mod threads;
 pub(crate) mod views;
 pub(crate) mod visibility;

@@ -53,7 +53,7 @@ impl Memory {
 
 impl Upkeep {
     fn is_waiting(&self) -> bool {
-        self.merges.has_open_pairs() || self.relearning.is_some()
+        self.merges.is_waiting() || self.relearning.is_some()
     }
 
     fn round(&mut self, Services { review, ingest, lesson_writer, banks, teacher, .. }: &Services) -> ApiResult<()> {
@@ -93,9 +93,9 @@ impl Upkeep {
                 }
             }
             if lesson_writer.has_wide_window() && lesson_writer.correction_plan().is_some() {
-                self.merges.scan()?;
+                self.merges.note_change();
             }
         }
-        self.merges.queue_due()
+        self.merges.round()
     }
 }

@@ -16,6 +16,7 @@ use folklore_protocol::{
 
 use super::panels::{BankJudges, Panels};
 use crate::{
+    banks::sync_watch::{MAX_STALL, SyncWatch},
     recall::{rules::RULE_TAG, shown_text},
     scope::Place,
     scripts::routine::{ROUTINE_TAG, is_routine},
@@ -24,8 +25,6 @@ use crate::{
 const READ_BATCH: usize = 256;
 /// The lessons that one round looks at, so that a long history delays neither a needed lesson nor a shutdown.
 const MAX_EXAMINED: usize = 2_048;
-/// A sync without progress for this long is not waited for.
-const STALLED_SYNC: Duration = Duration::from_secs(30);
 /// How often the lessons that no agent could be given are looked at again.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(600);
 
@@ -50,8 +49,7 @@ pub(super) struct Incoming {
     /// Lessons that are not worth a call unless, for example, a curator endorses them.
     not_injectable: Vec<LessonId>,
     rechecked: Instant,
-    /// The number of [missing records](Panels::missing_records), and when it last changed.
-    missing: (usize, Instant),
+    sync: SyncWatch,
 }
 
 /// A lesson with all the text that an agent may be given.
@@ -90,18 +88,18 @@ impl Incoming {
             arrivals: HashMap::new(),
             not_injectable: Vec::new(),
             rechecked: Instant::now(),
-            missing: (0, Instant::now()),
+            sync: SyncWatch::default(),
         }
     }
 
     /// Takes up to `count` of the newest lessons whose turn has come, or fewer once they have `bytes`. Blocks.
     pub fn take(&mut self, count: usize, bytes: usize) -> Batch {
         // This comes first, so that the judges are no older than the records that it finds complete.
-        let is_syncing = self.is_syncing();
+        let is_syncing = self.sync.is_syncing(self.panels.ingest.store(), self.panels.ingest.engine());
         let banks = self.panels.current();
         let mut batch = Batch::default();
         if is_syncing {
-            batch.next_turn = Some(STALLED_SYNC);
+            batch.next_turn = Some(MAX_STALL);
         } else {
             self.find_new(&banks);
         }
@@ -143,14 +141,6 @@ impl Incoming {
             self.waiting.push(id);
             arrived
         });
-    }
-
-    fn is_syncing(&mut self) -> bool {
-        let missing = self.panels.missing_records();
-        if missing != self.missing.0 {
-            self.missing = (missing, Instant::now());
-        }
-        missing > 0 && self.missing.1.elapsed() < STALLED_SYNC
     }
 
     fn find_new(&mut self, banks: &BTreeMap<BankId, BankJudges>) {

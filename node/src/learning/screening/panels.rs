@@ -13,12 +13,7 @@ use folklore_protocol::{
 };
 use parking_lot::Mutex;
 
-use crate::{
-    banks::blocking::wait,
-    learning::ingest::Ingest,
-    recall::{Approvals, decisions::has_decisions},
-    timing,
-};
+use crate::{banks::blocking::wait, learning::ingest::Ingest, recall::Approvals, timing};
 
 /// Its methods block.
 pub(super) struct Panels {
@@ -60,18 +55,6 @@ impl Panels {
             }
         }
         banks
-    }
-
-    /// How many records are on their way in the private banks that may yet turn out to have panels for this node.
-    /// A first sync brings the newest records first, and the owner's choice of verdicts last.
-    pub fn missing_records(&self) -> usize {
-        let mut banks = self.ingest.store().banks();
-        banks.retain(|bank| has_decisions(bank) && !self.offer.lock().told.contains(&bank.id));
-        if banks.is_empty() {
-            return 0;
-        }
-        let Ok(snapshot) = wait(self.ingest.engine().snapshot()) else { return 0 };
-        banks.iter().filter_map(|bank| snapshot.banks.get(&bank.id)).map(|view| view.missing).sum()
     }
 
     fn announce(&self, bank: &BankId) {

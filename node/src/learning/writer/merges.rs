@@ -28,7 +28,7 @@ use super::{
 };
 use crate::{
     api::ApiResult,
-    banks::blocking::wait,
+    banks::{blocking::wait, sync_watch::SyncWatch},
     environment::environment_of,
     learning::run_log::source::Inquiry,
     privacy::sanitize::routine::is_routine,
@@ -90,20 +90,46 @@ pub(crate) struct Merges {
     open: BTreeMap<Group, Conflict>,
     /// How often in a row this site has merged rivals out of turn.
     collisions: BTreeMap<Group, u32>,
+    /// Whether the rules have changed since the last scan.
+    is_outdated: bool,
+    sync: SyncWatch,
 }
 
 impl Merges {
     pub fn new(lesson_writer: LessonWriter) -> Self {
-        Self { lesson_writer, open: BTreeMap::new(), collisions: BTreeMap::new() }
+        Self {
+            lesson_writer,
+            open: BTreeMap::new(),
+            collisions: BTreeMap::new(),
+            is_outdated: false,
+            sync: SyncWatch::default(),
+        }
     }
 
-    pub fn has_open_pairs(&self) -> bool {
-        !self.open.is_empty()
+    /// Whether a later [round](Self::round) may have work.
+    pub fn is_waiting(&self) -> bool {
+        self.is_outdated || !self.open.is_empty()
+    }
+
+    pub fn note_change(&mut self) {
+        self.is_outdated = true;
+    }
+
+    /// Queues the merges for which it is this site's turn, unless further versions are on their way. Blocks.
+    pub fn round(&mut self) -> ApiResult<()> {
+        let ingest = &self.lesson_writer.ingest;
+        if !self.is_waiting() || self.sync.is_syncing(ingest.store(), ingest.engine()) {
+            return Ok(());
+        }
+        if std::mem::take(&mut self.is_outdated) {
+            self.scan()?;
+        }
+        self.queue_due()
     }
 
     /// Finds the open pairs, and queues the verifications of groups that have none. A public bank is left out,
     /// because only its curators may replace a lesson.
-    pub fn scan(&mut self) -> ApiResult<()> {
+    fn scan(&mut self) -> ApiResult<()> {
         let LessonWriter { ingest, known, queue, .. } = &self.lesson_writer;
         // A merge that ends after this is still counted, and one that has ended before has stored its result.
         let being_merged = queue.lessons_being_merged();
@@ -242,8 +268,7 @@ impl Merges {
         Ledger::new(self.lesson_writer.ingest.store()).get(&ledger::merged(&pair.ids())) != 0
     }
 
-    /// Queues the merges for which it is this site's turn. Blocks.
-    pub fn queue_due(&mut self) -> ApiResult<()> {
+    fn queue_due(&mut self) -> ApiResult<()> {
         let mut reachable = BTreeMap::new();
         for bank in BTreeSet::from_iter(self.open.keys().map(|group| group.bank)) {
             reachable.insert(bank, wait(self.lesson_writer.ingest.engine().bank_peers(bank))?.present);
