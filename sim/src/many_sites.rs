@@ -4,6 +4,7 @@
 //! choice of a judge or a merger to [`folklore_protocol::duties`], and drives those functions as the daemon does.
 
 mod baseline;
+mod duties;
 mod fleet;
 mod judging;
 mod merging;
@@ -16,7 +17,7 @@ mod scheduler;
 use serde::Serialize;
 
 pub use self::report::{Calls, CallsSummary, Outcome, Report, Row, Violation};
-use self::{baseline::Baseline, fleet::Fleet, scheduler::Duties};
+use self::{baseline::Baseline, duties::Duties, fleet::Fleet};
 
 /// How the sites divide the work.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]

@@ -6,7 +6,10 @@ use folklore_protocol::AuthorId;
 use rand_chacha::ChaCha8Rng;
 use rand_core::Rng;
 
-use super::{Setup, records::SiteId};
+use super::{
+    Setup,
+    records::{Broadcast, SiteId},
+};
 use crate::seeds::{self, Purpose};
 
 /// The time that a record takes to reach one site.
@@ -34,15 +37,6 @@ impl Outage {
     fn covers(self, at_ms: u64) -> bool {
         self.from_ms <= at_ms && self.until_ms.is_none_or(|until_ms| at_ms < until_ms)
     }
-}
-
-/// The sending of one record to all sites.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Broadcast {
-    pub from: SiteId,
-    sent_ms: u64,
-    /// Decides the delay to each site.
-    nonce: u64,
 }
 
 #[derive(Debug, Clone, Copy, Default)]

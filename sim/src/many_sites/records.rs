@@ -8,7 +8,6 @@ use folklore_protocol::{
 };
 use rand_chacha::ChaCha8Rng;
 
-use super::network::Broadcast;
 use crate::seeds;
 
 /// The most versions that one safety check reads.
@@ -86,6 +85,15 @@ impl Playbook {
     pub fn verdicts(&self, kind: Kind) -> &[Broadcast] {
         &self.verdicts[kind as usize]
     }
+}
+
+/// The sending of one record to all sites.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Broadcast {
+    pub from: SiteId,
+    pub sent_ms: u64,
+    /// Decides the delay to each site.
+    pub nonce: u64,
 }
 
 #[derive(Default)]
