@@ -71,7 +71,8 @@ def test_advice_causes_a_hold_and_a_packages_name_does_not(server, curator):
         write(curator, {f"lessons/{number}.md": ROUNDING.replace("when:", f"package: {name}\nwhen:")})
     write(curator, {"lessons/setup.md": RISKY})
     assert curator.json("bank", "publish", "--from", "lessons", "--check")["held"] == ["setup.md"]
-    assert "setup.md:1: warning: followers hold" in curator.folklore("bank", "publish", "--from", "lessons")
+    said = curator.folklore("bank", "publish", "--from", "lessons")
+    assert "setup.md:1: warning: this risky lesson is pending review at each follower" in said
     shown = page(server)
     for name in names:
         assert f"Only with `{name.split(':')[1]}`" in shown
