@@ -93,7 +93,7 @@ fn the_session_that_starts_the_daemon_does_not_choose_where_other_conversations_
             ("OPENROUTER_API_KEY", "made-up"),
         ]);
         finish(hook, Some(&hobby.event(["SessionStart"; 3], json!({})).to_string())).ok();
-        until("the daemon", PATIENCE, || node.run(["status"]).stdout.contains("data dir").then_some(()));
+        until("the daemon", PATIENCE, || node.run(["status"]).stdout.contains("home").then_some(()));
 
         let office = Conversation::new(&node, "office");
         meet_stale_theme(&office);
