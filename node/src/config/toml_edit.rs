@@ -2,12 +2,11 @@
 
 use std::{
     collections::BTreeMap,
-    ops::Range,
     path::{Path, PathBuf},
 };
 
 use serde_json::Value;
-use toml::de::DeTable;
+use toml_edit::{Document, DocumentMut, Item};
 
 use super::{
     kind::Kind,
@@ -80,9 +79,9 @@ impl TomlEdit {
     }
 
     fn add_comment(&mut self, text: &str) {
-        let line = format!("# {text}\n");
-        if !self.new.contains(&line) {
-            self.new.insert_str(0, &line);
+        let comment = format!("# {text}");
+        if !self.new.lines().any(|line| line == comment) {
+            self.new.insert_str(0, &format!("{comment}\n"));
         }
     }
 
@@ -104,7 +103,7 @@ impl TomlEdit {
     }
 }
 
-/// TOML has many ways to write a table, so each candidate edit is parsed, and must give exactly the wanted settings.
+/// The edited text is parsed again, and must give exactly the wanted settings.
 fn apply(path: &Path, text: &str, key: &str, value: Option<&Value>) -> ApiResult<String> {
     let mut wanted = values(path, text)?;
     let parsed = value.map(|value| entry(path, key, value).value);
@@ -113,8 +112,12 @@ fn apply(path: &Path, text: &str, key: &str, value: Option<&Value>) -> ApiResult
     }
     wanted.remove(key);
     wanted.extend(parsed.map(|value| (key.to_owned(), value)));
-    let is_right = |candidate: &String| values(path, candidate).is_ok_and(|found| found == wanted);
-    candidates(text, key, value).into_iter().find(is_right).ok_or_else(|| {
+    let is_right = |edited: &String| values(path, edited).is_ok_and(|found| found == wanted);
+    let edited = match value {
+        Some(value) => set(text, key, value),
+        None => unset(text, key),
+    };
+    edited.filter(is_right).ok_or_else(|| {
         let remedy = value.map_or_else(|| format!("remove {key}"), |value| format!("set {key} = {value}"));
         ApiError::failed(format!("cannot change {}: {remedy} there yourself, and repeat this command", path.display()))
     })
@@ -130,35 +133,59 @@ fn values(path: &Path, text: &str) -> ApiResult<BTreeMap<String, Value>> {
     Ok(layer::from_toml(path, text)?.into_iter().map(|(key, entry)| (key, entry.value)).collect())
 }
 
-fn candidates(text: &str, key: &str, value: Option<&Value>) -> Vec<String> {
-    let (Some((section, name)), Ok(root)) = (key.rsplit_once('.'), DeTable::parse(text)) else { return Vec::new() };
-    let splice = |range: Range<usize>, new: &str| format!("{}{new}{}", &text[..range.start], &text[range.end..]);
-    let line_start = |at: usize| text[..at].rfind('\n').map_or(0, |found| found + 1);
-    let line_end = |at: usize| at + text[at..].find('\n').unwrap_or(text.len() - at);
-    let mut table = None;
-    let mut parent = Some(root.get_ref());
-    for part in section.split('.') {
-        table = parent.and_then(|parent| parent.iter().find(|(found, _)| found.get_ref() == part));
-        parent = table.and_then(|(_, table)| table.get_ref().as_table());
+fn set(text: &str, key: &str, value: &Value) -> Option<String> {
+    let (section, _) = key.rsplit_once('.')?;
+    // The header parses only if the section is new. The library would put it before the comments that end the file.
+    let gap = if text.is_empty() { "" } else { "\n" };
+    let with_header = format!("{text}{gap}[{section}]\n");
+    let text = if Document::parse(&with_header).is_ok() { &with_header } else { text };
+
+    let mut document: DocumentMut = text.parse().ok()?;
+    let item = key.split('.').try_fold(document.as_item_mut(), |table, name| table.get_mut(name))?;
+    let mut new: toml_edit::Value = value.to_string().parse().ok()?;
+    *new.decor_mut() = item.as_value().map(|old| old.decor().clone()).unwrap_or_default();
+    *item = Item::Value(new);
+    Some(with_line_ends_of(text, &document.to_string()))
+}
+
+/// Cuts out the setting's lines, because removing it from a document would also remove the comments above it.
+fn unset(text: &str, key: &str) -> Option<String> {
+    let document = Document::parse(text).ok()?;
+    let value = key.split('.').try_fold(document.as_item(), |table, name| table.get(name))?.span()?;
+    let start = text[..value.start].rfind('\n').map_or(0, |at| at + 1);
+    let rest = text[value.end..].split_once('\n').map_or("", |(_, rest)| rest);
+    Some(format!("{}{rest}", &text[..start]))
+}
+
+/// The library ends every line with a line feed, also the last.
+fn with_line_ends_of(original: &str, edited: &str) -> String {
+    let edited = if original.ends_with('\n') { edited } else { edited.strip_suffix('\n').unwrap_or(edited) };
+    // A string of several lines has kept its carriage returns.
+    if original.contains("\r\n") { edited.replace("\r\n", "\n").replace('\n', "\r\n") } else { edited.to_owned() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn setting_a_value_keeps_comments_and_line_ends() {
+        for (before, after) in [
+            ("", "[hooks]\nask = false\n"),
+            ("[node]\n# name = 'a'\n", "[node]\n# name = 'a'\n\n[hooks]\nask = false\n"),
+            ("[hooks]\r\n# Why.\r\nask  =  true # On.\r\n", "[hooks]\r\n# Why.\r\nask  =  false # On.\r\n"),
+            ("[hooks]\r\nmax_bytes = 4096", "[hooks]\r\nmax_bytes = 4096\r\nask = false"),
+            ("hooks.max_bytes = 4096\n[node]\n", "hooks.max_bytes = 4096\nhooks.ask = false\n[node]\n"),
+            ("hooks = { ask = true }\n", "hooks = { ask = false }\n"),
+        ] {
+            assert_eq!(apply(Path::new("folklore.toml"), before, "hooks.ask", Some(&false.into())).unwrap(), after);
+        }
     }
-    let entries = || parent.into_iter().flatten();
-    let old = entries().find(|(found, _)| found.get_ref() == name);
-    match (old, value) {
-        (Some((_, old)), Some(value)) => vec![splice(old.span(), &value.to_string())],
-        (Some((name, old)), None) => {
-            vec![splice(line_start(name.span().start)..text.len().min(line_end(old.span().end) + 1), "")]
-        }
-        (None, Some(value)) => {
-            let last_value = entries().filter(|(_, it)| it.get_ref().as_table().is_none()).map(|(_, it)| it.span().end);
-            let end = last_value.max().or(table.map(|(header, _)| header.span().end)).map(line_end);
-            let mut candidates = Vec::new();
-            for written in key.rmatch_indices('.').map(|(at, _)| &key[at + 1..]).chain([key]) {
-                candidates.extend(end.map(|end| splice(end..end, &format!("\n{written} = {value}"))));
-            }
-            let gap = if text.is_empty() { "" } else { "\n" };
-            candidates.push(format!("{text}{gap}[{section}]\n{name} = {value}\n"));
-            candidates
-        }
-        (None, None) => Vec::new(),
+
+    #[test]
+    fn unsetting_removes_only_the_settings_own_line() {
+        let unset = |text| apply(Path::new("folklore.toml"), text, "hooks.ask", None);
+        assert_eq!(unset("[hooks]\r\n# Why.\r\nask = true # On.\r\n# End.").unwrap(), "[hooks]\r\n# Why.\r\n# End.");
+        assert!(unset("hooks = { ask = true, max_bytes = 4096 }\n").is_err());
     }
 }
