@@ -1,4 +1,7 @@
 //! Matches file names against the wildcards `*`, `?` and `[a-z]`, and expands `{a,b}`.
+//!
+//! `globset` does not fit. It matches bytes, so neither `?` nor `[é]` matches `é`, and it compiles a regular expression
+//! for each pattern, which costs as much as dozens of matches here.
 
 /// The patterns that the braces of one pattern may stand for.
 pub(crate) const MAX_ALTERNATIVES: usize = 32;
