@@ -2,8 +2,7 @@
 
 pub use folklore_formats::{ImportNote, ImportNotes, NoteKind};
 use schemars::JsonSchema;
-use serde::{Deserialize, Deserializer, Serialize, de::Error};
-use serde_json::{Map, Value};
+use serde::{Deserialize, Serialize};
 
 use super::{ImportEvent, ImportResponse};
 
@@ -15,7 +14,7 @@ pub struct ImportReport {
     #[serde(flatten)]
     pub totals: ImportResponse,
     /// Input that was passed over, only partly understood, or continued.
-    #[serde(default, deserialize_with = "with_exact_kinds")]
+    #[serde(default)]
     pub notes: ImportNotes,
 }
 
@@ -27,15 +26,4 @@ pub(crate) struct ImportLine {
     /// Only with `done`: input that was passed over, only partly understood, or continued.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub notes: Option<ImportNotes>,
-}
-
-/// A daemon of 0.1.7 sends a stand-in as the `kind` of most notes, which would misreport a table as passed over.
-fn with_exact_kinds<'de, D: Deserializer<'de>>(deserializer: D) -> Result<ImportNotes, D::Error> {
-    let mut notes = Vec::<Map<String, Value>>::deserialize(deserializer)?;
-    for note in &mut notes {
-        if let Some(kind) = note.remove("exact_kind") {
-            note.insert("kind".into(), kind);
-        }
-    }
-    serde_json::from_value(notes.into()).map_err(Error::custom)
 }
