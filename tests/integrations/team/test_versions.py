@@ -106,8 +106,8 @@ def test_what_a_later_version_keeps_dropping_is_not_pushed_for_ever(
 
 
 def test_a_member_is_named_once_its_version_is_unsupported(owner, check_in):
-    check_in(version="0.1.7")
+    check_in(version="0.1.8")
     assert owner.mailbox()["upgrades"] == []
-    check_in(version="0.1.6")
-    assert "bob must upgrade from 0.1.6, which is no longer supported" in owner.folklore("team", "status")
+    check_in(version="0.1.7")
+    assert "bob must upgrade from 0.1.7, which is no longer supported" in owner.folklore("team", "status")
     assert version_check(owner)["ok"]

@@ -20,7 +20,7 @@ pub(crate) struct Version([u32; 3]);
 impl Version {
     /// That of a check-in which names none.
     const UNKNOWN: Self = Self([0; 3]);
-    pub const OLDEST_SUPPORTED: Self = Self([0, 1, 7]);
+    pub const OLDEST_SUPPORTED: Self = Self([0, 1, 8]);
 
     pub fn own() -> Self {
         Self::parse(OWN_VERSION)
