@@ -54,11 +54,8 @@ struct Docket {
     waiting: HashMap<LessonId, Instant>,
 }
 
-enum Pause {
-    Retry(String),
-    /// The model has failed its check.
-    UntilRestart,
-}
+/// Why a round has ended early. The next one follows after a backoff.
+struct Pause(String);
 
 impl<'s> Judge<'s> {
     pub fn new(screening: &'s Screening, plan: &'s Plan) -> Self {
@@ -89,12 +86,11 @@ impl<'s> Judge<'s> {
                     backoff = INITIAL_BACKOFF;
                     pacer.next_round(if is_complete { IDLE_INTERVAL } else { ROUND_INTERVAL }).await;
                 }
-                Err(Pause::Retry(cause)) => {
+                Err(Pause(cause)) => {
                     induction.set_verdict_pause(Some(cause));
                     tokio::time::sleep(backoff).await;
                     backoff = MAX_BACKOFF.min(backoff * 2);
                 }
-                Err(Pause::UntilRestart) => return,
             }
         }
     }
@@ -118,10 +114,8 @@ impl<'s> Judge<'s> {
 
     async fn judge(&mut self, case: Case) -> Result<(), Pause> {
         let may_sign = self.screening.may_sign(self.plan).await;
-        match self.usable(may_sign, case.lesson)? {
-            Some(true) => {}
-            Some(false) => return Err(Pause::UntilRestart),
-            None => return Ok(()),
+        if self.usable(may_sign, case.lesson)? != Some(true) {
+            return Ok(());
         }
         let mut harm = case.known_harm;
         if harm.is_none() {
@@ -140,7 +134,7 @@ impl<'s> Judge<'s> {
         match answer {
             Ok(answer) => Ok(Some(answer)),
             Err(QuestionError::Busy) => Err(retry("this hour's budget is used; see induction.calls_an_hour")),
-            Err(QuestionError::Unavailable(error)) => Err(Pause::Retry(error)),
+            Err(QuestionError::Unavailable(error)) => Err(Pause(error)),
             Err(QuestionError::Unanswered(error)) => {
                 self.docket.skipped.insert(lesson);
                 self.unanswered = Some(format!("it gave no usable answer, and is asked again later: {error}"));
@@ -151,7 +145,7 @@ impl<'s> Judge<'s> {
 }
 
 fn retry(cause: impl ToString) -> Pause {
-    Pause::Retry(cause.to_string())
+    Pause(cause.to_string())
 }
 
 impl Docket {

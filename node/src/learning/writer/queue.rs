@@ -185,26 +185,28 @@ impl Queue {
 
     /// Whether a job other than `except` is waiting or running whose source `is_wanted`.
     pub(super) fn has_open_job(&self, except: &JobId, is_wanted: impl Fn(&Source) -> bool) -> bool {
-        let jobs = self.induction.jobs.list();
-        let mut open = jobs.iter().map(|(job, _)| job).filter(|job| !job.has_failed() && job.id() != *except);
-        open.any(|job| match Work::subject(&job.work) {
-            Some(Subject::Input(id)) => self.outline(&id).is_ok_and(|case| is_wanted(&case.source)),
-            _ => false,
-        })
+        self.open_sources(Some(except)).any(|source| is_wanted(&source))
     }
 
     /// The lessons of the merges that are waiting or running.
     pub(super) fn lessons_being_merged(&self) -> BTreeSet<LessonId> {
         let mut lessons = BTreeSet::new();
-        for (job, _) in self.induction.jobs.list().iter().filter(|(job, _)| !job.has_failed()) {
-            if let Some(Subject::Input(id)) = Work::subject(&job.work)
-                && let Ok(case) = self.outline(&id)
-                && let Some(Inquiry::Merge { lessons: merged }) = &case.source.inquiry
-            {
+        for source in self.open_sources(None) {
+            if let Some(Inquiry::Merge { lessons: merged }) = &source.inquiry {
                 lessons.extend(merged);
             }
         }
         lessons
+    }
+
+    /// The sources of the jobs that are waiting or running. Each is read from disk when the iterator reaches it.
+    fn open_sources(&self, except: Option<&JobId>) -> impl Iterator<Item = Source> {
+        let jobs = self.induction.jobs.list().into_iter().map(|(job, _)| job);
+        let open = jobs.filter(move |job| !job.has_failed() && Some(&job.id()) != except);
+        open.filter_map(|job| match Work::subject(&job.work) {
+            Some(Subject::Input(id)) => self.outline(&id).ok().map(|case| case.source),
+            _ => None,
+        })
     }
 
     pub(super) fn has_job(&self, id: &JobId) -> bool {

@@ -83,7 +83,7 @@ impl Approvals {
                 continue;
             }
             for id in held.iter().filter(|id| !skipped.contains(id)) {
-                if !decisions.verdicts.has_judged(self.library.me, *id)
+                if !decisions.verdicts.judges_of(*id).contains(&self.library.me)
                     && !decisions.verdicts.harmful.contains_key(id)
                     && catalogue.teaches(&bank, id)
                     && catalogue.kept_back_by(id).is_none()

@@ -55,8 +55,4 @@ impl Verdicts {
         let all = self.judges.range((lesson, AuthorId([0; 32]))..=(lesson, AuthorId([u8::MAX; 32])));
         all.map(|(_, member)| *member).collect()
     }
-
-    pub fn has_judged(&self, member: AuthorId, lesson: LessonId) -> bool {
-        self.judges.contains(&(lesson, member))
-    }
 }
