@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, HashSet};
 
 use folklore_fixes::{Analysis, tags::Tags};
 use folklore_protocol::{Lesson, LessonId};
-use folklore_store::sameness::identity;
+use folklore_store::{lesson_class::Classified, sameness::identity};
 
 use crate::{
     learning::{ingest::Ingest, teaching::Teacher},
@@ -21,7 +21,6 @@ use crate::{
         examples::{ExampleAdvice, ExampleRequest},
         fixed_part::FixedPart,
         results::TrialRun,
-        rules::PLAYBOOK_TAG,
     },
     scope::{HostDigest, PATHS_TAG, PLACED_TAG},
 };
@@ -87,7 +86,7 @@ pub(crate) struct Advice {
 
 /// Whether a lesson is a part of an agent's own playbook, and of no tool's or host's.
 pub(crate) fn is_own_part(lesson: &Lesson) -> bool {
-    lesson.tags.has(PLAYBOOK_TAG) && !lesson.tags.has(PLACED_TAG)
+    lesson.class().is_playbook_part() && !lesson.tags.has(PLACED_TAG)
 }
 
 /// Advises one run, and gives no lesson twice.

@@ -86,8 +86,9 @@ use self::{
     saving::CatalogueFile, spaces::VectorSpaces,
 };
 use crate::{
-    example::{MARKER_TAG, Sample, SituationKey},
+    example::{Sample, SituationKey},
     learn,
+    lesson_class::without_case_marker,
     phrases::Haystack,
     redact::{Classes, fires},
     run::Run,
@@ -337,7 +338,7 @@ impl Catalogue {
     pub fn ids_from(&self, skip: usize, limit: usize) -> Vec<LessonId> {
         let inner = self.index.read();
         let entries = (skip..inner.entries.len()).take(limit).filter_map(|slot| inner.entries.get(slot));
-        entries.map(|entry| if entry.is_example() { LessonId([0; 32]) } else { entry.id }).collect()
+        entries.map(|entry| if entry.is_case() { LessonId([0; 32]) } else { entry.id }).collect()
     }
 
     /// Up to `options.k` recallable lessons that carry all of `tags` and pass the filters of `options`, best supported
@@ -825,7 +826,7 @@ fn is_hidden(state: State) -> bool {
 pub fn secret_in(lesson: &Lesson) -> Option<&'static str> {
     let f = lesson.fields();
     let texts = [&f.title, &f.applies_when, &f.not_when, &f.content, &f.task, &f.domain];
-    let tags = f.tags.iter().filter(|tag| *tag != MARKER_TAG);
+    let tags = without_case_marker(&f.tags);
     texts.into_iter().chain(tags).find_map(|text| fires(text, Classes::CREDENTIAL))
 }
 

@@ -6,7 +6,7 @@
 //! | `task` | the prompt without its [template](Template), which is what the indexes read |
 //! | `applies_when` | the actions before the answer, one on each line |
 //! | `domain` | the [group](Situation::group) |
-//! | `tags` | [`MARKER_TAG`], the situation's [key](Situation::key) and [hashes](Hidden), the project and the [agent] |
+//! | `tags` | the [case marker](crate::lesson_class), the situation's [key](Situation::key) and [hashes](Hidden), the project and the [agent] |
 //!
 //! An author's latest `Taught` claim has the totals of its [grades](Grades), which decide among a situation's answers. A
 //! regrade signs no withdrawal, because the owner's would end the example for every other site, and for good.
@@ -32,11 +32,11 @@ pub use self::{
     situation::{Situation, SituationKey, called_tool, is_sentence, without_thinking},
     template::{Sample, Template},
 };
-use crate::run::{elide, one_line, shorten};
+use crate::{
+    lesson_class::{CaseKind, Classified},
+    run::{elide, one_line, shorten},
+};
 
-/// Marks an example. It has the form of a Vault token, so that releases which know no examples quarantine them: those
-/// nodes store and forward them, but never list, inject or screen one. Redaction also keeps it out of taught lessons.
-pub const MARKER_TAG: &str = concat!("hvs", ".no-secret-upgrade-folklore-to-read-this");
 /// The `induced_by` of an example's evidence.
 pub const INDUCED_BY: &str = "example";
 /// A longer answer makes no example, because a part of it would not be right.
@@ -46,9 +46,10 @@ pub const SEPARATOR: &str = "\n=== answer ===\n";
 const TITLE_PROMPT_BYTES: usize = 100;
 const TITLE_ANSWER_BYTES: usize = 60;
 
-/// Whether a lesson is an example, well-formed or not.
-pub fn is_example(lesson: &LessonDraft) -> bool {
-    lesson.tags.has(MARKER_TAG)
+/// Whether a lesson has the look of an example. The API shows no case marker, so its clients cannot decode the class.
+/// Any author can give a lesson this look, so use it only for display.
+pub fn looks_like_example(shown: &LessonDraft) -> bool {
+    SituationKey::in_tags(&shown.tags).is_some() && Situation::is_group(&shown.domain)
 }
 
 /// What was right in one situation.
@@ -73,7 +74,7 @@ impl Example {
 
     /// `None` unless the lesson is a well-formed example.
     pub fn of(lesson: &LessonDraft) -> Option<Self> {
-        if !is_example(lesson) {
+        if !lesson.class().is_case() {
             return None;
         }
         let (prompt, answer) = lesson.content.split_once(SEPARATOR)?;
@@ -99,12 +100,12 @@ impl Example {
         let varying = sample.template_of(prompt).strip(prompt);
         let room = MAX_CONTENT_BYTES.saturating_sub(SEPARATOR.len() + self.answer.len());
         let whole = elide(&prompt.replace(SEPARATOR.trim(), "(answer)"), room);
-        let mut tags = vec![MARKER_TAG.to_owned(), self.key.tag()];
+        let mut tags = vec![self.key.tag()];
         tags.extend(hidden.tag());
         tags.extend(self.project.iter().chain(more_tags).cloned());
         let brief = |text: &str, bytes| shorten(&one_line(text), bytes);
         let title_answer = brief(self.answer_text(), TITLE_ANSWER_BYTES);
-        Lesson::new(LessonDraft {
+        let mut draft = LessonDraft {
             kind: LessonKind::Strategy,
             title: format!("{} → {title_answer}", brief(&varying, TITLE_PROMPT_BYTES)),
             applies_when: actions.join("\n"),
@@ -113,7 +114,9 @@ impl Example {
             task: elide(&varying, MAX_TASK_BYTES),
             domain: self.situation.group(),
             tags,
-        })
+        };
+        CaseKind::Example.mark(&mut draft);
+        Lesson::new(draft)
     }
 }
 

@@ -5,6 +5,7 @@
 //! | layer | public modules | depends on |
 //! | --- | --- | --- |
 //! | redaction | [`redact`] | |
+//! | what a lesson is | [`lesson_class`] | |
 //! | run model | [`run`] | redaction |
 //! | extraction | [`learn`] | run model, comparison of lessons |
 //! | a home's plain files | [`integrity`], [`private_files`] | |
@@ -12,7 +13,7 @@
 //! | storage | [`storage`] | run model, redaction |
 //! | search | [`search`] | |
 //! | comparison of lessons | [`sameness`], [`phrases`] | search |
-//! | examples | [`example`] | run model, search |
+//! | examples | [`example`] | what a lesson is, run model, search |
 //! | a fleet's nearest lessons | [`nearest`] | search, examples |
 //! | catalogue | [`catalogue`] | all of the above |
 //! | commit path | [`replica`] | storage, catalogue |
@@ -22,6 +23,7 @@ pub mod example;
 pub mod files;
 pub mod integrity;
 pub mod learn;
+pub mod lesson_class;
 mod mapped;
 pub mod memo;
 pub mod nearest;

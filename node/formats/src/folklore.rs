@@ -1,12 +1,8 @@
 //! Folklore's own bulk format, which `folklore export` writes: one lesson per line.
 
-use super::{
-    IMPORTED, LineOrigin,
-    parts::Part,
-    prelude::*,
-    routine::{is_routine, storable_code},
-};
+use super::{IMPORTED, LineOrigin, parts::Part, prelude::*, routine::storable_code};
 use folklore_protocol::{Evidence, Lesson, LessonDraft, LessonId, Outcome};
+use folklore_store::lesson_class::Classified;
 use serde_json::Map;
 
 /// The `induced_by` of a lesson that was imported with its id. It is never merged into a similar lesson.
@@ -57,7 +53,7 @@ fn parse(bytes: &[u8], _file: &str, parts: &mut Parts) -> Parsed {
     }
     let is_from_export = object.contains_key("bank") || object.contains_key("state");
     let mut line: LessonLine = serde_json::from_value(object.into()).map_err(ItemError::BadLesson)?;
-    if is_routine(&line.fields) {
+    if line.fields.class().is_routine() {
         line.fields.content = storable_code(&line.fields.content).map_err(ItemError::BadCode)?;
     }
     // Files from other tools may have ids of their own, which mean nothing here.

@@ -99,7 +99,7 @@ pub use error::FileError;
 pub use notes::{ImportNote, ImportNotes, NoteKind};
 pub use parts::{BankLesson, IMPORTED, LineOrigin};
 pub use reasoning_traces::REASONING_TRACE;
-pub use routine::{ROUTINE_TAG, UnstorableCode, is_routine, storable_code};
+pub use routine::{UnstorableCode, storable_code};
 pub use spelling::dropped_characters;
 pub use split::MAX_VALUE_BYTES;
 pub use walk::{Found, MAX_WALK_DEPTH, MAX_WALK_FILES, expand};

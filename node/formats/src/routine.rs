@@ -1,13 +1,9 @@
 //! A routine is a lesson whose content is JavaScript. Its code must mean the same once it has a lesson's normal form.
 
-use folklore_fixes::tags::Tags;
 use folklore_protocol::{
-    LessonDraft, LessonKind, MAX_CONTENT_BYTES,
+    MAX_CONTENT_BYTES,
     canonical::{Lines, is_composed, is_invisible, is_normal},
 };
-
-/// Marks a part of a playbook that is code.
-pub const ROUTINE_TAG: &str = "routine";
 
 /// Why some code cannot be stored with its meaning.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -22,11 +18,6 @@ pub enum UnstorableCode {
         u32::from(*.0)
     )]
     NoEscape(char),
-}
-
-/// Whether a lesson's content is code.
-pub fn is_routine(lesson: &LessonDraft) -> bool {
-    lesson.kind == LessonKind::Procedure && lesson.tags.has(ROUTINE_TAG)
 }
 
 /// The same code in a lesson's normal form: what that would drop or compose becomes an escape, such as `\u200c`.

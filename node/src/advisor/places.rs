@@ -2,14 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use folklore_fixes::tags::Tags;
 use folklore_protocol::LessonId;
+use folklore_store::lesson_class::Classified;
 
 use super::{Advice, Advisor, Occasion};
 use crate::{
-    recall::{BUDGET, Seen, Selection, UsualHosts, compact, rules::PLAYBOOK_TAG},
+    recall::{BUDGET, Seen, Selection, UsualHosts, compact},
     scope::{Host, HostDigest},
-    scripts::routine::is_routine,
 };
 
 /// The size of the block that a run begins with. It holds the playbooks of three sites, until those are merged.
@@ -31,7 +30,7 @@ impl Advisor<'_> {
             return advice;
         }
         if let Some(mut selection) = self.select_playbook(task) {
-            selection.injected.retain(|it| is_routine(&it.lesson));
+            selection.injected.retain(|it| it.lesson.class().is_routine());
             advice.push(self.give_parts(selection, PLAYBOOK_BUDGET));
         }
         advice.extend(self.hosts(&Occasion { prompt: Some(task), ..Occasion::default() }));
@@ -138,7 +137,7 @@ impl Advisor<'_> {
     fn size_of_given_parts(&self) -> usize {
         let injected = self.audience.seen.iter().filter(|(_, seen)| **seen == Seen::Injected);
         let lessons = injected.filter_map(|(id, _)| self.ingest.catalogue().lesson(&id.parse().ok()?).ok()?);
-        lessons.filter(|it| it.tags.has(PLAYBOOK_TAG)).map(|it| compact::size(it.fields())).sum()
+        lessons.filter(|it| it.class().is_playbook_part()).map(|it| compact::size(it.fields())).sum()
     }
 
     /// Leaves room for the task's block within the size that the caller has asked for.

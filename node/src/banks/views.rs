@@ -1,7 +1,7 @@
 //! Converts lessons and claims to their API form, redacting them for display.
 
 use folklore_protocol::{AuthorId, Claim, Lesson, LessonDraft, Record, Roster, Standing, State, Verdict, Voice};
-use folklore_store::{catalogue::Listed, example::MARKER_TAG};
+use folklore_store::{catalogue::Listed, lesson_class::without_case_marker};
 
 use crate::{api, privacy::sanitize::redacted};
 
@@ -16,7 +16,7 @@ pub(crate) fn to_view(lesson: &Lesson) -> api::LessonView {
         task: redacted(task),
         domain: redacted(domain),
         // Redacted, the marker would look like a leaked secret.
-        tags: tags.iter().filter(|tag| *tag != MARKER_TAG).map(|tag| redacted(tag)).collect(),
+        tags: without_case_marker(tags).map(|tag| redacted(tag)).collect(),
     };
     api::LessonView { id: lesson.id().to_string(), fields }
 }

@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use clap::Args;
 use folklore_protocol::LessonId;
-use folklore_store::example::{Situation, SituationKey};
+use folklore_store::{example::looks_like_example, lesson_class::Classified};
 
 use super::{
     Context,
@@ -19,7 +19,7 @@ use crate::{
     api::{ApiResult, Author, ClaimView, DEFAULT_CLAIMS_LIMIT, MAX_CLAIMS_LIMIT, ShowRequest, ShowResponse},
     interfaces::client::typed,
     recall::authorship::Writer,
-    scripts::routine::{call_name_of, is_routine},
+    scripts::routine::call_name_of,
     timing,
     workspace::project::{Checkout, ProjectHistory, anchors, lack_notice},
 };
@@ -140,7 +140,7 @@ fn text(response: &ShowResponse, warning: &str, versions: &str) -> String {
     let ShowResponse { members, reports, replaced_by, trail, .. } = response;
     let authors: Vec<_> = response.authors.iter().map(|node| teacher(node, members, &response.claims)).collect();
     let lesson = &response.lesson.fields;
-    let routine_id = response.lesson.id.parse::<LessonId>().ok().filter(|_| is_routine(lesson));
+    let routine_id = response.lesson.id.parse::<LessonId>().ok().filter(|_| lesson.class().is_routine());
     let call_name = routine_id.map(|id| call_name_of(&lesson.title, &id));
     let about = fields(&[
         ("id", &response.lesson.id),
@@ -152,7 +152,7 @@ fn text(response: &ShowResponse, warning: &str, versions: &str) -> String {
         ("reports", &standing::reports(reports)),
         ("replaced by", replaced_by.as_deref().unwrap_or_default()),
         ("warning", warning),
-        (if is_routine(lesson) { "description" } else { "task" }, &lesson.task),
+        (if lesson.class().is_routine() { "description" } else { "task" }, &lesson.task),
         ("domain", &lesson.domain),
         ("applies when", &lesson.applies_when),
         ("not when", &lesson.not_when),
@@ -165,8 +165,8 @@ fn text(response: &ShowResponse, warning: &str, versions: &str) -> String {
     }
     let history = history.join("\n");
     // An example has no results and no trials.
-    let is_example = SituationKey::in_tags(&lesson.tags).is_some() && Situation::is_group(&lesson.domain);
-    let kind = if is_routine(lesson) { "routine" } else { lesson.kind.as_str() };
+    let is_example = looks_like_example(lesson);
+    let kind = if lesson.class().is_routine() { "routine" } else { lesson.kind.as_str() };
     let (kind, trail) = if is_example { ("example", None) } else { (kind, trail.as_ref()) };
     let trail = trail.map(|trail| super::trail::text(trail) + "\n\n").unwrap_or_default();
     format!(

@@ -3,7 +3,10 @@
 use std::collections::HashSet;
 
 use folklore_protocol::{BankId, Lesson};
-use folklore_store::example::agent::{are_same_name, may_be_same};
+use folklore_store::{
+    example::agent::{are_same_name, may_be_same},
+    lesson_class::LessonMark,
+};
 
 use crate::{
     api::ApiResult,
@@ -13,7 +16,6 @@ use crate::{
     recall::{
         agent_setups::{KnownSetup, Setup},
         kind_of_work::{added_tags, has_name, work_tags},
-        rules::PLAYBOOK_TAG,
     },
     scope::{PLACED_TAG, USUAL_HOST_TAG},
     workspace::project,
@@ -103,10 +105,10 @@ impl<'a> ProjectAgents<'a> {
         let (name, own_environment) = environment::split(self.project);
         let mut ids = Vec::new();
         if name.is_empty() {
-            ids = catalogue.tagged_ids(&[PLAYBOOK_TAG]);
+            ids = catalogue.tagged_ids(&[LessonMark::PlaybookPart.index_key()]);
         } else {
             for tag in [project::tags(self.project, &[]), project::shared_tags(self.project, &[])].concat() {
-                ids.extend(catalogue.tagged_ids(&[&tag, PLAYBOOK_TAG]));
+                ids.extend(catalogue.tagged_ids(&[&tag, LessonMark::PlaybookPart.index_key()]));
             }
         }
         let mut placed = HashSet::<_>::from_iter(catalogue.tagged_ids(&[PLACED_TAG]));

@@ -4,9 +4,8 @@
 
 use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
 
-use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, LessonId, State};
-use folklore_store::{example::agent::are_same_name, storage::bank::BankInfo};
+use folklore_store::{example::agent::are_same_name, lesson_class::Classified, storage::bank::BankInfo};
 
 use super::{
     agents::{Agent, ProjectAgents},
@@ -19,7 +18,7 @@ use crate::{
     conversations::{Conversations, NextConversation, Origin},
     learning::teaching::Teacher,
     privacy::sanitize::{brief, redacted},
-    recall::{Approvals, Audience, BUDGET, Pin, compact, decisions::Decision, rules::PLAYBOOK_TAG},
+    recall::{Approvals, Audience, BUDGET, Pin, compact, decisions::Decision},
     scope::Place,
     sharing::mailbox::Mailboxes,
     workspace::project,
@@ -277,7 +276,7 @@ impl Briefings {
             Ok(api::BriefedLesson {
                 id: id.to_string(),
                 title: lesson.as_ref().map(|it| redacted(&it.title)).unwrap_or_default(),
-                playbook: lesson.as_ref().is_some_and(|it| it.tags.has(PLAYBOOK_TAG)),
+                playbook: lesson.as_ref().is_some_and(|it| it.class().is_playbook_part()),
                 place: lesson.as_ref().and_then(|it| place_label(&Place::of(&it.tags))),
                 pinned: pin.is_some(),
                 pinned_for: pin.and_then(|pin| pin.shared.as_ref()).map(|(bank, _)| bank.into()),

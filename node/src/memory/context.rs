@@ -12,6 +12,7 @@ use folklore_fixes::{
 use folklore_formats::usage::call_id;
 use folklore_protocol::LessonId;
 use folklore_store::{
+    lesson_class::LessonMark,
     sameness::identity,
     storage::{
         bank::BankInfo,
@@ -35,7 +36,7 @@ use crate::{
         run_policy::RunKind,
         sanitize::{brief, is_local_work},
     },
-    recall::{self, Audience, Seen, compact, deliveries::Deliveries, results::TrialRun, rules::PLAYBOOK_TAG},
+    recall::{self, Audience, Seen, compact, deliveries::Deliveries, results::TrialRun},
     sharing::mailbox::Mailboxes,
     stats::metrics::Metrics,
     workspace::{project, touched},
@@ -235,7 +236,9 @@ impl Contexts {
 
     /// Whether a run's prompt and tools could bring it further parts.
     fn may_lack_parts(&self, advisor: &Advisor<'_>, has_own_parts: bool) -> bool {
-        (advisor.audience.gets_playbook && !has_own_parts && self.banks.catalogue.has_tagged(&[PLAYBOOK_TAG]))
+        (advisor.audience.gets_playbook
+            && !has_own_parts
+            && self.banks.catalogue.has_tagged(&[LessonMark::PlaybookPart.index_key()]))
             || (advisor.audience.gets_playbook && self.ingest.library().has_routines())
             || (advisor.audience.gets_places && self.ingest.library().has_places())
     }

@@ -17,7 +17,11 @@ mod search;
 use std::collections::BTreeSet;
 
 use folklore_protocol::LessonId;
-use folklore_store::{example::is_example, run::digest_hex, storage::runs::log::Lease};
+use folklore_store::{
+    lesson_class::{CaseKind, Classified, LessonClass},
+    run::digest_hex,
+    storage::runs::log::Lease,
+};
 
 pub(crate) use self::restored::repeat_erasures;
 use self::{
@@ -39,7 +43,6 @@ use crate::{
         run_policy::RunKind,
         sanitize::{brief, redacted},
     },
-    recall::revisions::is_reason,
     sharing::transfer::{
         erasures::{ErasedLessons, Erasure, ErasureLog},
         replaced,
@@ -260,10 +263,17 @@ fn describe(services: &Services, found: &Found) -> ApiResult<Vec<TextHolder>> {
     let lessons: BTreeSet<LessonId> = &found.lessons | &services.history.examples_from(&found.runs);
     for id in lessons {
         if let Some(lesson) = services.banks.catalogue.lesson(&id)? {
-            holders.push(match pooled::texts(&lesson) {
-                Some(texts) => holder("pooled case", id.to_string(), texts.first().unwrap_or(&lesson.title)),
-                None if is_reason(&lesson) => holder("reason", id.to_string(), &lesson.content),
-                None => holder(if is_example(&lesson) { "example" } else { "lesson" }, id.to_string(), &lesson.title),
+            let id = id.to_string();
+            holders.push(match lesson.class() {
+                LessonClass::Text(_) | LessonClass::Routine(_) => holder("lesson", id, &lesson.title),
+                LessonClass::Case(CaseKind::Pooled) => {
+                    let texts = pooled::texts(&lesson).unwrap_or_default();
+                    holder("pooled case", id, texts.first().unwrap_or(&lesson.title))
+                }
+                LessonClass::Case(CaseKind::RemovalReason) => holder("reason", id, &lesson.content),
+                LessonClass::Case(CaseKind::Example) | LessonClass::Mixed { .. } => {
+                    holder("example", id, &lesson.title)
+                }
             });
         }
     }

@@ -10,15 +10,17 @@ use std::collections::BTreeSet;
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{Lesson, LessonId};
-use folklore_store::{example::is_example, storage::bank::BankInfo};
+use folklore_store::{
+    lesson_class::{Classified, LessonMark},
+    storage::bank::BankInfo,
+};
 
 use self::{grades::Rollback, plan::Planner, records::Change};
 use super::Services;
 use crate::{
     api::{self, ApiError, ApiResult, ErrorCode, TimeMs},
     banks::engine::local_bank,
-    recall::{redacted, rules::RULE_TAG, shown_text},
-    scripts::routine::is_routine,
+    recall::{redacted, shown_text},
     workspace::project,
 };
 
@@ -127,13 +129,13 @@ fn project_tags(services: &Services, name: &str) -> Vec<Option<String>> {
 fn lessons_of_project(services: &Services, name: &str) -> ApiResult<Vec<LessonId>> {
     let catalogue = &services.banks.catalogue;
     let candidates = if name.is_empty() {
-        catalogue.tagged_ids(&[RULE_TAG])
+        catalogue.tagged_ids(&[LessonMark::Rule.index_key()])
     } else {
         project_tags(services, name).into_iter().flatten().flat_map(|tag| catalogue.tagged_ids(&[&tag])).collect()
     };
     let mut ids = Vec::new();
     for id in BTreeSet::from_iter(candidates) {
-        if catalogue.lesson(&id)?.is_some_and(|it| !is_example(&it) && it.tags.has_project() != name.is_empty()) {
+        if catalogue.lesson(&id)?.is_some_and(|it| !it.class().is_case() && it.tags.has_project() != name.is_empty()) {
             ids.push(id);
         }
     }
@@ -147,7 +149,8 @@ fn describe(services: &Services, change: &Change) -> ApiResult<api::RestoreChang
         ended.extend(services.banks.catalogue.lesson(id)?);
     }
     let copies = Vec::from_iter(change.copies.iter().map(|copy| copy.lesson.clone()));
-    let text_of = |lesson: &Lesson| if is_routine(lesson) { shown_text(lesson) } else { redacted(lesson).content };
+    let text_of =
+        |lesson: &Lesson| if lesson.class().is_routine() { shown_text(lesson) } else { redacted(lesson).content };
     let text = |lessons: &[Lesson]| Vec::from_iter(lessons.iter().map(text_of)).join("\n\n");
     let restored = change
         .copies
@@ -158,7 +161,7 @@ fn describe(services: &Services, change: &Change) -> ApiResult<api::RestoreChang
         restored: restored.collect(),
         ended: change.ended.iter().map(ToString::to_string).collect(),
         words: api::Span::between(&text(&ended), &text(&copies)),
-        is_routine: copies.iter().chain(&ended).any(|it| is_routine(it)),
+        is_routine: copies.iter().chain(&ended).any(|it| it.class().is_routine()),
     })
 }
 

@@ -7,11 +7,12 @@ use std::{
 };
 
 use folklore_protocol::LessonId;
+use folklore_store::lesson_class::LessonMark;
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 use super::{Memory, Services, relearning::Relearning};
-use crate::{activity::Pacer, api::ApiResult, learning::writer::Merges, recall::rules::RULE_TAG, timing};
+use crate::{activity::Pacer, api::ApiResult, learning::writer::Merges, timing};
 
 const ROUND_INTERVAL: Duration = Duration::from_millis(500);
 /// The longest sleep while a merge waits for its turn or rules are learned again, and otherwise.
@@ -65,7 +66,7 @@ impl Upkeep {
             ingest.proposed_removals().take_back()?;
             self.settled = revision;
         }
-        let rules = banks.catalogue.tagged_ids(&[RULE_TAG]);
+        let rules = banks.catalogue.tagged_ids(&[LessonMark::Rule.index_key()]);
         let has_evidence = lesson_writer.has_wide_window() && lesson_writer.intake.has_evidence();
         let has_past =
             has_evidence || banks.all().iter().any(|bank| banks.catalogue.rulebook(&bank.id, |it| !it.is_empty()));

@@ -3,8 +3,7 @@
 
 use std::sync::Arc;
 
-use folklore_fixes::tags::Tags;
-use folklore_store::storage::bank::BankInfo;
+use folklore_store::{lesson_class::Classified, storage::bank::BankInfo};
 
 use super::curation::Curation;
 use crate::{
@@ -16,10 +15,7 @@ use crate::{
         writer::LessonWriter,
     },
     privacy::sanitize::{Strictness, placeholder},
-    recall::{
-        Approval, ApproveRequest, HeldLesson, given_text, results::wording::bank_argument, rules::RULE_TAG, triggers,
-    },
-    scripts::routine::is_routine,
+    recall::{Approval, ApproveRequest, HeldLesson, given_text, results::wording::bank_argument, triggers},
     workspace::project,
 };
 
@@ -62,7 +58,7 @@ impl Waiting {
             bank: bank.into(),
             reason: reason(&lesson),
             text: shown_text(&lesson),
-            is_routine: is_routine(&lesson.fields),
+            is_routine: lesson.fields.class().is_routine(),
             may_decline: false,
             approved: false,
             held_words: None,
@@ -136,7 +132,7 @@ impl Waiting {
         self.lesson_writer.note_approval(&lesson.id(), id)?;
         let mut banks = Vec::new();
         if !has_unread_lines {
-            let is_part = matches!(destination, Destination::Line { .. }) || is_routine(&lesson.fields);
+            let is_part = matches!(destination, Destination::Line { .. }) || lesson.fields.class().is_routine();
             if is_part && !self.teacher.is_usable(&id, &bank.id) {
                 banks = self.curation.approve(&ApproveRequest { id: id.to_string(), ..*request })?.banks;
                 self.teacher.fallbacks().refresh_after_approval();
@@ -156,7 +152,7 @@ impl Waiting {
         let _paused = self.lesson_writer.pause();
         let mut left = Vec::new();
         // An erasure may have taken it meanwhile.
-        if lesson.fields.tags.has(RULE_TAG) && self.find(prefix)?.is_some() {
+        if lesson.fields.class().is_rule() && self.find(prefix)?.is_some() {
             self.ingest.waiting().note_discarded(&lesson, self.ingest.now_ms())?;
             left.push(format!(
                 "{DISCARDED_DIR} keeps a copy, so that the learning model cannot offer it again: 'folklore runs drop \

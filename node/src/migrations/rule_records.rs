@@ -12,6 +12,7 @@ use folklore_protocol::{
     BankId, Claim, History, LessonId, Record,
     rulebook::{Change, Loss, Maker, Revision},
 };
+use folklore_store::lesson_class::LessonMark;
 
 use crate::{
     api::ApiResult,
@@ -19,7 +20,7 @@ use crate::{
     privacy::sanitize::is_automatic,
     recall::{
         retraction::{WENT_BACK, is_removal, reason_for},
-        rules::{RULE_TAG, evidence_in, restored_from},
+        rules::{evidence_in, restored_from},
     },
 };
 
@@ -50,7 +51,7 @@ impl Conversion<'_> {
     /// The versions of rules that this node has taught or withdrawn, also those whose text is gone.
     fn versions(&self) -> BTreeSet<LessonId> {
         let catalogue = self.ingest.catalogue();
-        let mut known = catalogue.tagged_ids(&[RULE_TAG]);
+        let mut known = catalogue.tagged_ids(&[LessonMark::Rule.index_key()]);
         known.extend(catalogue.rulebook(&self.bank, |it| Vec::from_iter(it.versions().map(|(id, _)| id))));
         let mut earlier = BTreeSet::new();
         for id in known.iter().rev() {

@@ -1,4 +1,4 @@
-//! A case as the members of a bank exchange it: a lesson with the examples' marker, and a claim that gives it no support.
+//! A case as the members of a bank exchange it: a lesson with the case marker, and a claim that gives it no support.
 //!
 //! Every release takes such a lesson for a withdrawn example, so it stores and forwards it, but never gives, lists or
 //! reviews it. These types are a wire format: see `protocol/WIRE-FORMAT.md`.
@@ -11,7 +11,8 @@ use folklore_protocol::{
     canonical::{self, Lines},
 };
 use folklore_store::{
-    example::{self, MARKER_TAG, is_example},
+    example,
+    lesson_class::{CaseKind, Classified, LessonClass},
     redact::{Classes, fires},
 };
 use serde::{Deserialize, Serialize};
@@ -22,7 +23,6 @@ use super::{
 };
 
 const TITLE: &str = "A pooled case";
-const DOMAIN: &str = "pooled-case";
 /// Starts the `judged_by` of a teaching.
 const VERSION_PREFIX: &str = "case ";
 const MAX_DECISIONS: usize = 8;
@@ -133,16 +133,17 @@ pub(super) fn pool_id(case: &Case) -> CaseId {
 pub(crate) fn to_lesson(case: &Case, site: &AuthorId, sent_ms: u64) -> Option<Lesson> {
     let content = Some(Content::of(case)).filter(Content::is_well_formed)?;
     let body = Body { site: site.to_string(), sent_ms, graded_ms: case.graded_ms, position: case.position, content };
-    let draft = LessonDraft {
+    let mut draft = LessonDraft {
         kind: LessonKind::Strategy,
         title: TITLE.into(),
         applies_when: String::new(),
         not_when: String::new(),
         content: in_normal_form(serde_json::to_string(&body).ok()?),
         task: String::new(),
-        domain: DOMAIN.into(),
-        tags: vec![MARKER_TAG.into()],
+        domain: String::new(),
+        tags: Vec::new(),
     };
+    CaseKind::Pooled.mark(&mut draft);
     Lesson::new(draft).ok()
 }
 
@@ -195,7 +196,11 @@ pub(crate) fn texts(lesson: &LessonDraft) -> Option<Vec<String>> {
 }
 
 fn body(lesson: &LessonDraft) -> Option<Body> {
-    if is_example(lesson) && lesson.domain == DOMAIN { serde_json::from_str(&lesson.content).ok() } else { None }
+    if lesson.class() == LessonClass::Case(CaseKind::Pooled) {
+        serde_json::from_str(&lesson.content).ok()
+    } else {
+        None
+    }
 }
 
 #[cfg(test)]
@@ -223,7 +228,7 @@ mod tests {
             let lesson = to_lesson(&sent, &site(), 1).unwrap();
             let (received, from) = from_lesson(&lesson, sent.agent.bank).unwrap();
             assert_eq!((pool_id(&received), received.graded_ms, from), (pool_id(&sent), sent.graded_ms, site()));
-            assert!(is_example(&lesson) && Example::of(&lesson).is_none());
+            assert!(lesson.class().is_case() && Example::of(&lesson).is_none());
             assert_eq!(folklore_store::catalogue::secret_in(&lesson), None);
 
             let version = Version::new(&pool_id(&sent), sent.graded_ms);

@@ -21,6 +21,7 @@ use folklore_fixes::tags::{CORRECTION, EPISODE, Tags};
 use folklore_protocol::{Evidence, Lesson, LessonDraft, LessonId, State};
 use folklore_store::{
     learn::INDUCED_BY,
+    lesson_class::Classified,
     memo::Memo,
     redact::{Classes, fires},
     storage::bank::BankInfo,
@@ -48,7 +49,6 @@ use crate::{
     },
     packages::{PACKAGE_LINE, PackageVersions, package_of},
     privacy::sanitize::{Reason, is_automatic, private_values_of, routine::effective_words, words::pieces},
-    scripts::routine::is_routine,
 };
 
 const SCAN_BATCH: usize = 256;
@@ -420,7 +420,7 @@ pub(crate) fn danger_by_rules(lesson: &Lesson, is_automatic: bool) -> Option<Dan
 ///
 /// The rules would read a routine's keywords and names as English. They get only its own words.
 fn judged_text(lesson: &LessonDraft) -> String {
-    if is_routine(lesson) {
+    if lesson.class().is_routine() {
         return effective_words(&lesson.task, &lesson.content);
     }
     let package = package_of(lesson).and_then(|text| text.parse::<PackageVersions>().ok());

@@ -20,13 +20,14 @@ use folklore_protocol::{
     LessonDraft,
     canonical::{Lines, normalise},
 };
+use folklore_store::lesson_class::Classified;
 
 use super::triggers;
 use crate::{
     api::{Reliance, SHORT_ID_CHARS, short_id},
     environment::environment_of,
     scope::{Scope, own_not_when},
-    scripts::routine::{self, is_routine},
+    scripts::routine,
 };
 
 /// Default size limit of a block in characters, framing included: about 500 tokens.
@@ -73,8 +74,6 @@ pub(super) const FROM_ONE_RUN: &str = "From one run.";
 pub(crate) const GUESS_TAG: &str = "guess";
 /// Marks a lesson for one subject that a model wrote from imported right answers, and from no correction.
 pub(crate) const PAST_CASES_TAG: &str = "past-cases";
-/// Marks a part of a playbook that was written to prevent a mistake. No other part takes its room.
-pub(crate) const CHECK_TAG: &str = "playbook-check";
 const DAY_SECONDS: u64 = 24 * 3600;
 
 /// Whose lessons a block has, in the order of the blocks.
@@ -99,7 +98,7 @@ pub(crate) struct LessonToRender<'a> {
 impl LessonToRender<'_> {
     fn source(&self) -> Source {
         match self.reliance {
-            _ if is_routine(self.lesson) => Source::Routines,
+            _ if self.lesson.class().is_routine() => Source::Routines,
             Some(reliance) if reliance.team => Source::Team,
             Some(reliance) if reliance.community => Source::Community,
             _ => Source::Strangers,
@@ -112,7 +111,7 @@ impl LessonToRender<'_> {
 
     /// Whether a line names its source, to which [`FROM_ONE_RUN`] would add only doubt.
     pub(super) fn names_mistake(&self) -> bool {
-        self.is_reviewed() || self.lesson.tags.has(CHECK_TAG)
+        self.is_reviewed() || self.lesson.class().is_check()
     }
 
     fn is_reviewed(&self) -> bool {
@@ -133,7 +132,7 @@ impl LessonToRender<'_> {
     fn render(&self, source: &str, room: usize, may_be_cut: bool) -> Option<String> {
         let label = format!("[{}]\n", short_id(self.id));
         let room = room.checked_sub(label.len())?;
-        if is_routine(self.lesson) {
+        if self.lesson.class().is_routine() {
             let name = routine::call_name_of(&self.lesson.title, &self.id.parse().ok()?);
             let whole = quote(&describe_routine(&name, self.lesson)) + &self.public_source();
             return (whole.chars().count() <= room).then(|| label + &whole);
@@ -142,7 +141,7 @@ impl LessonToRender<'_> {
             self.reliance.filter(|it| !it.remark.is_empty() && (!self.names_mistake() || it.remark != FROM_ONE_RUN));
         let remark = reliance.map(|it| format!("({})\n", normalise(&it.remark, Lines::One))).unwrap_or_default();
         let mut source = if self.is_reviewed() { quote(source) } else { String::new() };
-        if self.lesson.tags.has(CHECK_TAG) && self.source() == Source::Team {
+        if self.lesson.class().is_check() && self.source() == Source::Team {
             source += &quote(CHECK);
         }
         if self.is_from_past_cases() {
@@ -260,7 +259,7 @@ pub(crate) fn size(lesson: &LessonDraft) -> usize {
 
 /// The scope, the content and `not_when`. With `context`, also the title and the condition, unless they only repeat it.
 fn advice(lesson: &LessonDraft, context: bool) -> String {
-    if is_routine(lesson) {
+    if lesson.class().is_routine() {
         return describe_routine(&lesson.title, lesson);
     }
     let mut text = lesson.content.clone();

@@ -4,7 +4,7 @@
 //! only read like opposites. They are marked too, and a model or a person decides.
 
 use folklore_protocol::{BankId, History, Lesson, LessonId, Record, Voice};
-use folklore_store::sameness::Profile;
+use folklore_store::{lesson_class::Classified, sameness::Profile};
 
 use super::{
     Candidate, Library, Selector,
@@ -15,7 +15,7 @@ use crate::{
     banks::views::to_author,
     environment,
     scope::{Scope, exception_tag},
-    scripts::routine::{self, is_routine},
+    scripts::routine,
 };
 
 /// The end of a node id that stands for an author without a name.
@@ -44,7 +44,7 @@ impl Selector<'_> {
     /// Gives each selected lesson that disagrees with another a note that says so.
     pub(super) fn mark_conflicts(&mut self) {
         // Of a writer's rival routines an agent gets one, and people's differ in their call names.
-        let selected = Vec::from_iter(self.selection.injected.iter().filter(|it| !is_routine(&it.lesson)));
+        let selected = Vec::from_iter(self.selection.injected.iter().filter(|it| !it.lesson.class().is_routine()));
         let mut notes = Vec::new();
         let exceptions = self.library.site_exceptions();
         let is_exception = |it: &Candidate| exceptions.contains(&it.lesson.id());
@@ -100,7 +100,7 @@ pub(super) fn are_reconciled(one: &Candidate, other: &Candidate) -> bool {
 
 /// Whether two lessons read like opposites, and neither their scopes nor an author has settled which holds where.
 pub(super) fn may_conflict(one: &Lesson, other: &Lesson) -> bool {
-    let are_texts = !is_routine(one) && !is_routine(other);
+    let are_texts = !one.class().is_routine() && !other.class().is_routine();
     are_texts && Profile::of(one).may_contradict(&Profile::of(other)) && share_scope(one, other)
 }
 
@@ -111,7 +111,7 @@ pub(super) fn share_scope(one: &Lesson, other: &Lesson) -> bool {
 }
 
 pub(super) fn has_same_advice(one: &Lesson, other: &Lesson) -> bool {
-    if is_routine(one) || is_routine(other) {
+    if one.class().is_routine() || other.class().is_routine() {
         return routine::is_copy(one, other);
     }
     Profile::of(one).advice() == Profile::of(other).advice()

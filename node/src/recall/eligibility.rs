@@ -15,6 +15,7 @@ use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Lesson, LessonId, Record};
 use folklore_store::{
     catalogue::{Query, RemoteHits, RemoteLesson},
+    lesson_class::Classified,
     sameness::{Profile, identity},
 };
 
@@ -36,7 +37,6 @@ use crate::{
     environment::{HIDING_TAG, names_project},
     privacy::personal,
     scope::{PLACED_TAG, TEAM_TAG},
-    scripts::routine::is_routine,
     workspace::project::ProjectHistory,
 };
 
@@ -387,7 +387,7 @@ impl<'a> Eligibility<'a> {
         if self.audience.seen.get(&identity(lesson)) == Some(&Seen::Injected) {
             return true;
         }
-        if is_routine(lesson) {
+        if lesson.class().is_routine() {
             return self.was_given_copy_of(lesson);
         }
         let profile = Profile::of(lesson);
@@ -401,7 +401,7 @@ impl<'a> Eligibility<'a> {
             let lessons = injected.filter_map(|(key, _)| self.library.catalogue.lesson(&key.parse().ok()?).ok()?);
             // A replaced lesson is left out, because its correction resembles it and must still be given.
             lessons
-                .filter(|lesson| !is_routine(lesson) && self.is_valid(lesson))
+                .filter(|lesson| !lesson.class().is_routine() && self.is_valid(lesson))
                 .map(|lesson| Profile::of(&lesson))
                 .collect()
         })

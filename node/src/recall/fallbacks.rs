@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 
 use folklore_fixes::tags::PROPOSES_PREFIX;
 use folklore_protocol::{BankId, Basis, History, Lesson, LessonId};
-use folklore_store::{catalogue::VersionOverride, storage::bank::BankInfo};
+use folklore_store::{catalogue::VersionOverride, lesson_class::LessonMark, storage::bank::BankInfo};
 
 use self::plan::Planner;
 use super::{
@@ -18,7 +18,6 @@ use super::{
     decisions::has_decisions,
     fallback_cache::{Cached, HeldVersion, Plan},
     proposals::Proposal,
-    rules::RULE_TAG,
 };
 
 #[derive(Clone, Copy)]
@@ -43,7 +42,8 @@ impl<'a> Fallbacks<'a> {
         let reads = store.watch_reads();
         self.read_findings(&mut cached);
         let may_have_proposals = || store.banks().iter().any(|bank| self.library.has_approval_switch(bank));
-        if !cached.suspects.is_empty() || may_have_proposals() || catalogue.has_tagged(&[RULE_TAG]) {
+        if !cached.suspects.is_empty() || may_have_proposals() || catalogue.has_tagged(&[LessonMark::Rule.index_key()])
+        {
             for bank in store.banks() {
                 let plan = self.plan(&bank, &mut cached).unwrap_or_default();
                 catalogue.set_overrides(&bank.id, plan.overrides.clone());
@@ -128,7 +128,7 @@ impl<'a> Fallbacks<'a> {
     /// A hold is otherwise found only when a search returns the lesson, which is too late for that search.
     fn check_new_rules(self, cached: &mut Cached) {
         let catalogue = &self.library.catalogue;
-        let (ids, next) = catalogue.tagged_ids_from(RULE_TAG, cached.rules_read);
+        let (ids, next) = catalogue.tagged_ids_from(LessonMark::Rule.index_key(), cached.rules_read);
         let banks = catalogue.banks();
         let is_replaced =
             |id| banks.iter().any(|bank| catalogue.assess(&bank.id, id).is_some_and(|it| it.basis == Basis::Replaced));

@@ -15,6 +15,7 @@ use folklore_protocol::{
     LessonDraft, LessonId,
     canonical::{Lines, normalise},
 };
+use folklore_store::lesson_class::Classified;
 
 use super::{
     Candidate, Selection,
@@ -24,7 +25,6 @@ use super::{
 use crate::{
     api::{Reliance, short_id},
     scope::Place,
-    scripts::routine::is_routine,
 };
 
 const NOTES_HEADER: &str = "BEGIN FOLKLORE (notes on the lessons above)";
@@ -112,7 +112,7 @@ impl Selection {
     /// A lesson's label, its conflict, its remark and its age. Empty if it has only the label.
     fn notes_on(&self, id: &LessonId, entry: &compact::LessonToRender<'_>) -> String {
         let mut lines = String::new();
-        if is_routine(entry.lesson) {
+        if entry.lesson.class().is_routine() {
             return lines;
         }
         if let Some(conflict) = self.conflicts.get(id) {

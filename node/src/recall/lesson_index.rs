@@ -3,12 +3,16 @@
 use std::collections::HashMap;
 
 use folklore_protocol::{Lesson, LessonId};
-use folklore_store::{catalogue::Catalogue, storage::bank::Store};
+use folklore_store::{
+    catalogue::Catalogue,
+    lesson_class::{Classified, LessonMark},
+    storage::bank::Store,
+};
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 
 use crate::{
     scope::{Host, HostDigest, PLACED_TAG, Place},
-    scripts::routine::{self, ROUTINE_TAG, Version, is_routine},
+    scripts::routine::{self, Version},
 };
 
 /// What an index keeps of its lessons.
@@ -49,10 +53,10 @@ impl<E: Entries> LessonIndex<E> {
 pub(super) struct RoutineVersions(pub HashMap<Version, Vec<LessonId>>);
 
 impl Entries for RoutineVersions {
-    const TAG: &'static str = ROUTINE_TAG;
+    const TAG: &'static str = LessonMark::Routine.index_key();
 
     fn add(&mut self, lesson: &Lesson) {
-        if is_routine(lesson) {
+        if lesson.class().is_routine() {
             let known = self.0.entry(routine::version_of(&lesson.id())).or_default();
             if !known.contains(&lesson.id()) {
                 known.push(lesson.id());

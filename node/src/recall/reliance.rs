@@ -9,14 +9,11 @@ use folklore_protocol::{
     BankId, Lesson, Standing,
     results::{Evaluation, Finding, PassRate},
 };
-use folklore_store::storage::bank::BankInfo;
+use folklore_store::{lesson_class::Classified, storage::bank::BankInfo};
 
 use super::{
-    Candidate, Danger, Library, Selector,
-    authorship::Writer,
-    compact::FROM_ONE_RUN,
-    results::may_be_persons_word,
-    rules::{CORRECTED_TAG, RULE_TAG},
+    Candidate, Danger, Library, Selector, authorship::Writer, compact::FROM_ONE_RUN, results::may_be_persons_word,
+    rules::CORRECTED_TAG,
 };
 use crate::{api::Reliance, banks::visibility::short_bank_id, scope::PLACED_TAG};
 
@@ -98,7 +95,7 @@ impl Library {
     pub fn record_for_agents(&self, bank: &BankId, lesson: &Lesson, standing: &Standing) -> Option<LessonRecord> {
         let evaluation = self.evaluation(bank, &lesson.id());
         let own = record(&evaluation);
-        if !self.has_wide_window() || !lesson.tags.has(RULE_TAG) || may_be_persons_word(lesson, standing) {
+        if !self.has_wide_window() || !lesson.class().is_rule() || may_be_persons_word(lesson, standing) {
             return Some(LessonRecord { counts: own?, is_often_wrong: false });
         }
         let earlier =
@@ -202,7 +199,7 @@ fn confirmation(lesson: &Lesson, standing: &Standing, is_team: bool) -> String {
         "Written by a person.".into()
     } else if members > 0 {
         format!("Confirmed by {members} {}.", if members == 1 { "member" } else { "members" })
-    } else if runs > 1 && lesson.tags.has(RULE_TAG) {
+    } else if runs > 1 && lesson.class().is_rule() {
         format!("From {runs} runs.")
     } else if runs > 1 {
         // A replacement inherits the count of the lesson that it replaces, so the count does not confirm its text.

@@ -5,13 +5,13 @@
 use std::{cell::LazyCell, cmp::Reverse, collections::BTreeSet};
 
 use folklore_protocol::{BankId, Claim, Disclosure, LessonId, Record, Roster, State};
-use folklore_store::example;
+use folklore_store::{example, lesson_class::LessonMark};
 
 use super::{
     Library,
     lineage::{Lineage, Versions},
     retraction::is_removal,
-    rules::{RULE_TAG, evidence_in, is_writers, restored_from, written_ms},
+    rules::{evidence_in, is_writers, restored_from, written_ms},
 };
 use crate::api::ApiResult;
 
@@ -42,7 +42,7 @@ impl Lineage {
     /// The removals of rules that are in force in any bank, the latest first.
     pub fn removals(&self, library: &Library) -> ApiResult<Vec<Removal>> {
         let catalogue = &library.catalogue;
-        let rules = LazyCell::new(|| BTreeSet::from_iter(catalogue.tagged_ids(&[RULE_TAG])));
+        let rules = LazyCell::new(|| BTreeSet::from_iter(catalogue.tagged_ids(&[LessonMark::Rule.index_key()])));
         // A lesson without its text has no tags to go by.
         self.removals_among(library, |_, id| rules.contains(id) || !catalogue.holds(id))
     }

@@ -15,7 +15,7 @@ use std::{
 };
 
 use folklore_protocol::{Assessment, AuthorId, Lesson, LessonId, State, Vote, results::Evaluation};
-use folklore_store::storage::bank::BankInfo;
+use folklore_store::{lesson_class::Classified, storage::bank::BankInfo};
 
 pub(crate) use self::conflicts::{Conflicts, Parties};
 use self::{conflicts::Party, examples::Doubt, exceptions::SharedRule};
@@ -40,7 +40,6 @@ use crate::{
         rule_versions::Regression,
         shown_text,
     },
-    scripts::routine::is_routine,
     workspace::project,
 };
 
@@ -327,7 +326,7 @@ impl Review {
         let actions = self.actions(bank, waiting, danger.is_some() && !approved);
         let conflict = party.as_ref().map(|party| self.describe_conflict(bank, id, party));
         let held_words = danger.as_ref().and_then(|held| {
-            if is_routine(&lesson) {
+            if lesson.class().is_routine() {
                 held_words(&effective_words(&lesson.task, &lesson.content))
             } else {
                 held_words(&held.text)
@@ -385,7 +384,7 @@ impl Review {
             waiting: false,
             line: None,
             text,
-            is_routine: is_routine(&lesson),
+            is_routine: lesson.class().is_routine(),
             may_decline: self.approvals.may_decline(&lesson),
             approved,
             held_words,

@@ -2,27 +2,27 @@
 
 use std::collections::BTreeSet;
 
-use folklore_fixes::tags::Tags;
 use folklore_protocol::{
     BankId, Claim, Evidence, Lesson, LessonDraft, LessonId, LessonKind, Record,
     rulebook::{Change, RuleId},
 };
-use folklore_store::example::{self, MARKER_TAG, is_example};
+use folklore_store::{
+    example,
+    lesson_class::{CaseKind, Classified, LessonClass},
+};
 
 use super::{
     Library,
     retraction::is_removal,
-    rules::{RULE_TAG, evidence_in, restored_from},
+    rules::{evidence_in, restored_from},
 };
 use crate::{api::ApiResult, privacy::sanitize::redacted};
-
-const REASON_DOMAIN: &str = "reason";
 
 /// The body with a person's reason for ending `version`, and its claim. `None` if the reason is empty.
 ///
 /// Like a pooled case it passes for an example without support, so every release stores it and none gives or lists it.
 pub(crate) fn reason_body(version: &LessonId, reason: &str) -> Option<(Claim, Lesson)> {
-    let draft = LessonDraft {
+    let mut draft = LessonDraft {
         kind: LessonKind::Strategy,
         title: "The reason for removing a rule".into(),
         applies_when: String::new(),
@@ -30,22 +30,19 @@ pub(crate) fn reason_body(version: &LessonId, reason: &str) -> Option<(Claim, Le
         not_when: version.to_string(),
         content: reason.into(),
         task: String::new(),
-        domain: REASON_DOMAIN.into(),
-        tags: vec![MARKER_TAG.into()],
+        domain: String::new(),
+        tags: Vec::new(),
     };
+    CaseKind::RemovalReason.mark(&mut draft);
     let body = Lesson::new(draft).ok()?;
     Some((Claim::Taught { lesson_id: body.id(), evidence: Evidence::told(example::INDUCED_BY) }, body))
-}
-
-pub(crate) fn is_reason(lesson: &Lesson) -> bool {
-    is_example(lesson) && lesson.domain == REASON_DOMAIN
 }
 
 impl Library {
     /// Whether a lesson is a version of a rule, also one that a person wrote or whose text is gone.
     pub fn is_rule_version(&self, bank: &BankId, id: &LessonId) -> bool {
         self.catalogue.rulebook(bank, |rulebook| rulebook.has_written(id))
-            || self.catalogue.lesson(id).ok().flatten().is_some_and(|lesson| lesson.tags.has(RULE_TAG))
+            || self.catalogue.lesson(id).ok().flatten().is_some_and(|lesson| lesson.class().is_rule())
     }
 
     /// The rule that a lesson belongs to. Before revisions, that is its first version along the least predecessors.
@@ -135,6 +132,6 @@ impl Library {
     pub fn reason_for_ending(&self, bank: &BankId, id: &LessonId) -> Option<Lesson> {
         let body = self.catalogue.rulebook(bank, |rulebook| rulebook.decision(id))?.reason?;
         self.catalogue.standing(&body, Some(bank))?;
-        self.catalogue.lesson(&body).ok()?.filter(is_reason)
+        self.catalogue.lesson(&body).ok()?.filter(|it| it.class() == LessonClass::Case(CaseKind::RemovalReason))
     }
 }

@@ -12,11 +12,11 @@
 use std::collections::BTreeMap;
 
 use folklore_protocol::{BankId, Lesson, LessonId, results::Series};
+use folklore_store::lesson_class::{Classified, LessonMark};
 
 use super::{Library, results::BankView};
 use crate::{
     api::{ApiResult, RoutineRecord, RoutineState, short_id},
-    scripts::routine::{ROUTINE_TAG, is_routine},
     stats::run_ledger::{BankLesson, RunKey},
 };
 
@@ -88,7 +88,7 @@ impl Library {
 
     /// `suspended` is the reader's word for a routine that new runs do not get.
     fn worded_record(&self, bank: &BankId, lesson: &Lesson, suspended: &str) -> Option<RoutineRecord> {
-        if !is_routine(lesson) {
+        if !lesson.class().is_routine() {
             return None;
         }
         let id = lesson.id();
@@ -108,14 +108,14 @@ impl Library {
 
     /// Whether a lesson is a routine that new runs do not get, because it keeps failing.
     pub fn is_suspended(&self, bank: &BankId, lesson: &Lesson) -> bool {
-        is_routine(lesson)
+        lesson.class().is_routine()
             && self.routine_state(&lesson.id(), &self.runs_with(bank, &lesson.id())) == RoutineState::Suspended
     }
 
     /// The current routines of a bank that keep failing.
     pub fn failing_routines(&self, bank: &BankId) -> BTreeMap<LessonId, RoutineRecord> {
         let mut failing = BTreeMap::new();
-        for id in self.catalogue.tagged_ids(&[ROUTINE_TAG]) {
+        for id in self.catalogue.tagged_ids(&[LessonMark::Routine.index_key()]) {
             if let Some(routine) = self.current(bank, &id).filter(|it| it.bank == *bank)
                 && let Some(record) = self.routine_record(bank, &routine.lesson)
                 && matches!(record.state, RoutineState::Suspended | RoutineState::Retrying)

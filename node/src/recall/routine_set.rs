@@ -7,12 +7,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::LessonId;
+use folklore_store::lesson_class::Classified;
 
 use super::{
     Candidate, Danger, Eligibility, Status,
     rules::{CORRECTED_TAG, were_compared},
 };
-use crate::{environment::environment_of, scope::Place, scripts::routine::is_routine};
+use crate::{environment::environment_of, scope::Place};
 
 /// The routines of one place. Agents read the description of each.
 pub(crate) const MAX_ROUTINES: usize = 6;
@@ -31,7 +32,7 @@ impl Eligibility<'_> {
     /// The writers' routines among a playbook's `parts` that the working set leaves out.
     pub(super) fn spare_routines(&self, parts: &[Candidate]) -> BTreeSet<LessonId> {
         let mut by_place = BTreeMap::<_, Vec<&Candidate>>::new();
-        for routine in parts.iter().filter(|it| is_routine(&it.lesson) && it.is_rule()) {
+        for routine in parts.iter().filter(|it| it.lesson.class().is_routine() && it.is_rule()) {
             let tags = &routine.lesson.tags;
             by_place.entry((routine.bank, Place::of(tags), environment_of(tags))).or_default().push(routine);
         }

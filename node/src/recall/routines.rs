@@ -4,13 +4,16 @@
 //! may run one that a model has replaced since its run began.
 
 use folklore_protocol::{BankId, Basis, Disclosure, Lesson, LessonId, Record, Standing};
-use folklore_store::example::agent::may_be_same;
+use folklore_store::{
+    example::agent::may_be_same,
+    lesson_class::{Classified, LessonMark},
+};
 
 use super::{Candidate, Eligibility, Library, Seen, authorship::Writer, kind_of_work::work_tags, redacted};
 use crate::{
     environment::environment_of,
     scope::Host,
-    scripts::routine::{self, ROUTINE_TAG, call_name, is_routine},
+    scripts::routine::{self, call_name},
 };
 
 /// Why a call name runs nothing. The model reads it.
@@ -32,7 +35,7 @@ pub(crate) enum Refusal {
 
 impl Library {
     pub fn has_routines(&self) -> bool {
-        self.catalogue.has_tagged(&[ROUTINE_TAG])
+        self.catalogue.has_tagged(&[LessonMark::Routine.index_key()])
     }
 
     /// The ids of all stored routines, which a search must leave out.
@@ -51,7 +54,7 @@ impl Library {
 impl Eligibility<'_> {
     /// What the audience lacks to be given a routine. `None` for any other lesson.
     pub(super) fn routine_obstacle(&self, lesson: &Lesson) -> Option<String> {
-        if !is_routine(lesson) {
+        if !lesson.class().is_routine() {
             return None;
         }
         if !is_whole(lesson) {

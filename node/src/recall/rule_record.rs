@@ -8,11 +8,11 @@ use std::{
     sync::Arc,
 };
 
-use folklore_fixes::tags::Tags;
 use folklore_protocol::{
     AuthorId, BankId, LessonId,
     results::{LessonResults, PassRate},
 };
+use folklore_store::lesson_class::{Classified, LessonMark};
 
 use super::{
     Library,
@@ -21,7 +21,6 @@ use super::{
         Ancestry, BankState, EarlierRuns, OPENING_RUNS, Regression, SiteRates, Version, VersionResults,
         compared_versions, find_regression,
     },
-    rules::RULE_TAG,
 };
 use crate::{api::ApiResult, stats::run_ledger::BankLesson};
 
@@ -46,7 +45,7 @@ impl Library {
     /// The current rules of a bank that do worse than an earlier version.
     pub fn regressions(&self, bank: &BankId) -> BTreeMap<LessonId, Regression> {
         let mut found = self.records.regressions.get_or_compute(self.bank_state(bank), || {
-            let rules = self.catalogue.tagged_ids(&[RULE_TAG]).into_iter();
+            let rules = self.catalogue.tagged_ids(&[LessonMark::Rule.index_key()]).into_iter();
             let current = rules.filter(|id| self.catalogue.teaches(bank, id));
             current.filter_map(|id| Some((id, self.regression(bank, &id, OwnRuns::Published)?))).collect()
         });
@@ -70,7 +69,7 @@ impl Library {
     }
 
     fn is_tagged_as_rule(&self, id: &LessonId) -> bool {
-        self.catalogue.lesson(id).ok().flatten().is_some_and(|lesson| lesson.tags.has(RULE_TAG))
+        self.catalogue.lesson(id).ok().flatten().is_some_and(|lesson| lesson.class().is_rule())
     }
 
     fn bank_state(&self, bank: &BankId) -> BankState {

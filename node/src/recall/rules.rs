@@ -1,21 +1,20 @@
 //! Rules: the lessons that a writer with a wide window works out from many runs. See `docs/concepts/rules.md`.
 //!
-//! A rule is an ordinary lesson with a tag, so a node of any release gives it to agents. The tags here are
+//! A rule is an ordinary lesson with a mark, so a node of any release gives it to agents. The tags here are
 //! stored in signed records. Never edit them.
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonId, Record, State};
-use folklore_store::example::agent::may_be_same;
+use folklore_store::{example::agent::may_be_same, lesson_class::Classified};
 
-pub(crate) use super::compact::CHECK_TAG;
 use super::{
     Candidate, Library, Recipients,
     results::{TIDY_AUTHOR, may_be_persons_word},
 };
-pub(crate) use crate::privacy::sanitize::PLAYBOOK_TAG;
 use crate::{banks::shards::Shards, privacy::sanitize::is_automatic, scope::PLACED_TAG};
 
-pub(crate) const RULE_TAG: &str = "from-runs";
+/// The name of the writer's track for playbooks. The run log stores it.
+pub(crate) const PLAYBOOK_TRACK: &str = "playbook";
 /// Marks a rule that replaces several.
 pub(crate) const MERGED_TAG: &str = "merged";
 /// Marks a rule whose site disputes another site's version.
@@ -32,14 +31,14 @@ pub(crate) const RESTORED: &str = "restored";
 /// Numbers the restored copies of one version, because a rewrite must show which of them its writer had read.
 pub(crate) const COPY_PREFIX: &str = "restored:";
 
-/// The writer's track that the rule with these tags is on. Rules on different tracks are never merged.
-pub(crate) fn track_of(tags: &[String]) -> Option<&'static str> {
-    tags.has(PLAYBOOK_TAG).then_some(PLAYBOOK_TAG)
+/// The writer's track that a rule is on. Rules on different tracks are never merged.
+pub(crate) fn track_of(rule: &Lesson) -> Option<&'static str> {
+    rule.class().is_playbook_part().then_some(PLAYBOOK_TRACK)
 }
 
-/// Whether a lesson with these tags is one of an agent's own parts, which the agent with the tags `work` never gets.
-pub(crate) fn is_in_other_playbook(tags: &[String], work: &[String]) -> bool {
-    tags.has(PLAYBOOK_TAG) && !tags.has(PLACED_TAG) && !may_be_same(work, tags)
+/// Whether a lesson is one of an agent's own parts, which the agent with the tags `work` never gets.
+pub(crate) fn is_in_other_playbook(lesson: &Lesson, work: &[String]) -> bool {
+    lesson.class().is_playbook_part() && !lesson.tags.has(PLACED_TAG) && !may_be_same(work, &lesson.tags)
 }
 
 /// A list's line without its indentation, and without its bullet or number.
@@ -123,7 +122,7 @@ pub(crate) fn are_both_restored(one: &Candidate, other: &Candidate) -> bool {
 impl Candidate {
     /// A person's edit of a rule keeps the tag.
     pub(crate) fn is_rule(&self) -> bool {
-        self.lesson.tags.has(RULE_TAG) && !may_be_persons_word(&self.lesson, &self.standing)
+        self.lesson.class().is_rule() && !may_be_persons_word(&self.lesson, &self.standing)
     }
 }
 

@@ -7,13 +7,13 @@ use folklore_fixes::{
     tags::{RECOVERY, Tags},
 };
 use folklore_protocol::Lesson;
-use folklore_store::sameness::identity;
+use folklore_store::{lesson_class::Classified, sameness::identity};
 
 use super::{
     Candidate, Eligibility, Seen,
     extracted_fix::ExtractedFix,
     kind_of_work::{Fit, tagged_tools, tool_tags, work_tags},
-    rules::{PLAYBOOK_TAG, is_in_other_playbook},
+    rules::is_in_other_playbook,
 };
 use crate::{
     api::SetAsideReason,
@@ -86,7 +86,7 @@ impl Eligibility<'_> {
             let named = tagged_tools(&lesson.tags);
             // A playbook's part may name more tools than it has tags for.
             let names_own_tool =
-                || lesson.tags.has(PLAYBOOK_TAG) && !tool_tags(&lesson.content, self.audience.tools).is_empty();
+                || lesson.class().is_playbook_part() && !tool_tags(&lesson.content, self.audience.tools).is_empty();
             return named.is_empty() || named.iter().any(|name| self.has_tool(name)) || names_own_tool();
         }
         let program = leading_code(&lesson.applies_when).and_then(|command| command.split(' ').next());
@@ -136,7 +136,7 @@ impl Eligibility<'_> {
             return None;
         }
         match Place::of(&lesson.tags) {
-            Place::Agent => is_in_other_playbook(&lesson.tags, &audience.work).then(|| "another agent".to_owned()),
+            Place::Agent => is_in_other_playbook(lesson, &audience.work).then(|| "another agent".to_owned()),
             place => audience.gets_places.then(|| place.to_string()),
         }
     }

@@ -7,13 +7,16 @@ use std::{
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Lesson, LessonDraft, LessonId, Standing};
-use folklore_store::sameness::{Profile, identity};
+use folklore_store::{
+    lesson_class::Classified,
+    sameness::{Profile, identity},
+};
 
 use super::{compact, danger::Danger, shown::redacted};
 use crate::{
     api::Reliance,
     scope::{PATHS_TAG, PathPattern, Reach, Scope},
-    scripts::routine::{self, is_routine},
+    scripts::routine,
     workspace::project::{Anchor, anchors},
 };
 
@@ -91,11 +94,13 @@ impl Selection {
 
     /// Whether an injected lesson says all that `lesson` does.
     pub(super) fn has_advice_of(&self, lesson: &Lesson) -> bool {
-        if is_routine(lesson) {
+        if lesson.class().is_routine() {
             return self.injected.iter().any(|other| routine::is_copy(&other.lesson, lesson));
         }
         let profile = Profile::of(lesson);
-        self.injected.iter().any(|other| !is_routine(&other.lesson) && Profile::of(&other.lesson).covers(&profile))
+        self.injected
+            .iter()
+            .any(|other| !other.lesson.class().is_routine() && Profile::of(&other.lesson).covers(&profile))
     }
 
     /// Whether an injected lesson is about the same error, or gives the same advice.
@@ -137,7 +142,7 @@ impl Selection {
 
     /// Ages get only the room that is left, so that no clock decides which lessons fit.
     fn add_ages(&self, block: &mut String, budget: usize) {
-        for id in self.injected.iter().filter(|it| !is_routine(&it.lesson)).map(|it| it.lesson.id()) {
+        for id in self.injected.iter().filter(|it| !it.lesson.class().is_routine()).map(|it| it.lesson.id()) {
             if let Some(remark) = self.ages.get(&id).copied().and_then(compact::age_remark)
                 && block.chars().count() + remark.len() < budget
             {

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use folklore_protocol::{BankId, Lesson, LessonId, RankedLesson};
-use folklore_store::sameness::identity;
+use folklore_store::{lesson_class::Classified, sameness::identity};
 
 use super::{
     Recipients,
@@ -17,7 +17,7 @@ use super::{
     selection::{Candidate, Selection},
     state::SelectionState,
 };
-use crate::{scripts::routine::is_routine, stats::errors::ErrorHistory};
+use crate::stats::errors::ErrorHistory;
 
 /// Searches for the lessons that one audience needs, and builds one [`Selection`] of them.
 pub(crate) struct Selector<'a> {
@@ -126,7 +126,8 @@ impl<'a> Selector<'a> {
     fn inject(&mut self, candidate: Candidate) {
         let mut exceptions = self.eligibility.exceptions(&candidate.lesson);
         // An agent weighs rival texts, but needs only one version of a routine.
-        let mut versions = if is_routine(&candidate.lesson) { Vec::new() } else { self.eligibility.rivals(&candidate) };
+        let mut versions =
+            if candidate.lesson.class().is_routine() { Vec::new() } else { self.eligibility.rivals(&candidate) };
         versions.retain(|rival| !self.selection.has_identity(&identity(&rival.lesson)));
         versions.push(candidate);
         versions.sort_by_key(|version| version.lesson.id());

@@ -11,6 +11,7 @@ use folklore_protocol::{
 };
 use folklore_store::{
     catalogue::{Catalogue, QueryOptions},
+    lesson_class::Classified,
     phrases::Haystack,
 };
 
@@ -28,7 +29,6 @@ use crate::{
     banks::engine::Adviser,
     privacy::run_policy::SharedImports,
     scope::{PATHS_TAG, TEAM_TAG},
-    scripts::routine::is_routine,
 };
 
 /// The pins of a project whose lessons lead an answer. No more would fit in a briefing.
@@ -193,7 +193,7 @@ impl Adviser for Holder {
         let mut found = library.catalogue.serve_search_after(bank, &search, &leading);
         // Rivals are added whatever the search excludes.
         found.lessons.retain(|(lesson, _)| !withheld.contains(&lesson.id()) && !is_leftover(&lesson.id()));
-        found.lessons.retain(|(lesson, _)| !is_routine(lesson));
+        found.lessons.retain(|(lesson, _)| !lesson.class().is_routine());
         if !search.takes_context {
             return found;
         }

@@ -4,12 +4,12 @@ use std::sync::LazyLock;
 
 use folklore_protocol::{Lesson, LessonDraft, LessonId};
 use folklore_store::{
+    lesson_class::Classified,
     memo::Memo,
     redact::{Classes, redact},
 };
 
 use super::triggers;
-use crate::scripts::routine::is_routine;
 
 const MAX_SCANNED_LESSONS: usize = 4_096;
 
@@ -22,7 +22,7 @@ pub(crate) fn redacted(lesson: &Lesson) -> LessonDraft {
         for field in [&mut view.title, &mut view.applies_when, &mut view.content, &mut view.not_when] {
             *field = redact(field, Classes::ALL).text.into_owned();
         }
-        if is_routine(lesson) {
+        if lesson.class().is_routine() {
             view.task = redact(&view.task, Classes::ALL).text.into_owned();
         }
         view
@@ -36,7 +36,7 @@ pub(crate) fn shown_text(lesson: &Lesson) -> String {
     let mut view = redacted(lesson);
     // The title of a lesson in plain text is the start of its content.
     let words = view.content.split_whitespace().collect::<Vec<_>>().join(" ");
-    if !is_routine(lesson) && words.starts_with(view.title.trim_end_matches('…')) {
+    if !lesson.class().is_routine() && words.starts_with(view.title.trim_end_matches('…')) {
         view.title.clear();
     }
     given_text(&view)
@@ -45,7 +45,7 @@ pub(crate) fn shown_text(lesson: &Lesson) -> String {
 /// Agents are not shown the trigger phrases, which quote errors and commands that the lesson may warn of.
 /// A routine's text has its code, which agents run without reading it.
 pub(crate) fn given_text(lesson: &LessonDraft) -> String {
-    if is_routine(lesson) {
+    if lesson.class().is_routine() {
         return format!("{}\n{}\n\n{}", lesson.title, lesson.task, lesson.content);
     }
     let fields = [&lesson.title, &triggers::condition(lesson), &lesson.content, &lesson.not_when];

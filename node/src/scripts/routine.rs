@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use folklore_formats::{UnstorableCode, storable_code};
 use folklore_protocol::{Lesson, LessonDraft, LessonId};
 use folklore_script::Routine;
+use folklore_store::lesson_class::Classified;
 
 use super::source::without_fence;
-pub(crate) use crate::privacy::sanitize::routine::{ROUTINE_TAG, is_routine};
 use crate::{
     host::Host,
     privacy::sanitize::routine::{Kind, SUBSTITUTION, Token, tokens},
@@ -201,13 +201,13 @@ pub(crate) fn is_well_formed(routine: &LessonDraft) -> bool {
 
 /// Whether both are routines with the same code. No looser comparison says anything about code.
 pub(crate) fn is_copy(one: &LessonDraft, other: &LessonDraft) -> bool {
-    is_routine(one) && is_routine(other) && one.title == other.title && one.content == other.content
+    one.class().is_routine() && other.class().is_routine() && one.title == other.title && one.content == other.content
 }
 
 /// Gives a new lesson the [`HIDING_TAG`] if it is a routine, and removes that otherwise.
 pub(crate) fn hide_from_old_releases(lesson: &mut LessonDraft) {
     lesson.tags.retain(|tag| tag != HIDING_TAG);
-    if is_routine(lesson) {
+    if lesson.class().is_routine() {
         lesson.tags.push(HIDING_TAG.into());
     }
 }

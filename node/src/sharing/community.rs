@@ -4,10 +4,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use folklore_fixes::tags::{NEEDS_PREFIX, SUPERSEDES_PREFIX, Tags};
 use folklore_protocol::{BankId, Claim, Lesson, LessonId, State};
-use folklore_store::{
-    example::{agent, is_example},
-    storage::bank::BankInfo,
-};
+use folklore_store::{example::agent, lesson_class::Classified, storage::bank::BankInfo};
 
 use super::{
     joining::Joining,
@@ -28,7 +25,6 @@ use crate::{
     },
     recall::{Approvals, authorship::shared_evidence},
     scope::PLACED_TAG,
-    scripts::routine::is_routine,
     workspace::{notes::NAME_PREFIX, project::remote},
 };
 
@@ -150,7 +146,7 @@ impl Community {
             self.banks.catalogue.lesson(id)?.filter(|_| !matches!(state, Some(State::Withdrawn | State::Quarantined)));
         let original =
             original.ok_or_else(|| ApiError::refused("a withdrawn or quarantined lesson cannot be shared"))?;
-        if is_example(&original) {
+        if original.class().is_case() {
             return Err(ApiError::refused("an example has a user's words, so it stays in its private bank"));
         }
         if let Err(reason) = Readers::Public.admit(&Source::of_stored(&original, &self.mailboxes.readers(&source))) {
@@ -260,7 +256,7 @@ fn public_copy(lesson: &Lesson, project: Option<&str>) -> ApiResult<Lesson> {
     if lesson.tags.has(PLACED_TAG) {
         return public_copy::of_part(lesson).map_err(refused);
     }
-    if is_routine(lesson) {
+    if lesson.class().is_routine() {
         return Err(refused("it is an agent's own routine, which no follower's agent would get".into()));
     }
     let mut draft = public::without_project(lesson.fields().clone(), project);

@@ -9,7 +9,7 @@ mod published;
 use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonId};
-use folklore_store::storage::bank::BankInfo;
+use folklore_store::{lesson_class::Classified, storage::bank::BankInfo};
 
 use self::{places::ChosenPlaces, published::Published};
 use super::{
@@ -26,7 +26,6 @@ use crate::{
     },
     recall::{Audience, Danger, Eligibility, authorship::shared_evidence, danger_by_rules},
     scope::Place,
-    scripts::routine::is_routine,
 };
 
 /// A part that may be published.
@@ -248,7 +247,7 @@ impl Change {
     fn describe(&self) -> api::PartChange {
         let danger = match self {
             Self::Add(new) | Self::Replace { new, .. } => danger_by_rules(&new.copy, is_automatic(&new.evidence))
-                .or_else(|| is_routine(&new.copy).then_some(Danger::PublicCode)),
+                .or_else(|| new.copy.class().is_routine().then_some(Danger::PublicCode)),
             Self::Withdraw(_) => None,
         };
         api::PartChange {

@@ -1,15 +1,16 @@
 //! The public copy of a part of a playbook: its advice and its place, and nothing about the fleet that wrote it.
 
 use folklore_fixes::tags::{ERROR_PREFIX, EXPIRES_PREFIX, TEMPORARY, TRIGGERS};
-use folklore_protocol::{Lesson, LessonDraft, MAX_TAGS};
+use folklore_protocol::{Lesson, MAX_TAGS};
+use folklore_store::lesson_class::{Classified, LessonMark};
 
 use crate::{
     api::CONTRIBUTION_TAG,
     environment::environment_of,
     privacy::{readers::public, sanitize::Redactions},
-    recall::{is_hold_tag, results::SAFETY_TAG, rules::PLAYBOOK_TAG},
+    recall::{is_hold_tag, results::SAFETY_TAG},
     scope::{Place, is_calls_tag, is_place_tag},
-    scripts::routine::{self, ROUTINE_TAG, is_routine},
+    scripts::routine,
 };
 
 /// The copy of a part that belongs to tools or to a host, or else why it has none.
@@ -28,21 +29,22 @@ pub(super) fn of_part(part: &Lesson) -> Result<Lesson, String> {
     if Place::of(&draft.tags) != place {
         draft = part.fields().clone();
     }
-    let mut tags = place.tags();
-    tags.extend([PLAYBOOK_TAG, CONTRIBUTION_TAG].map(String::from));
-    let mut task = String::new();
-    if is_routine(part) {
-        tags.push(ROUTINE_TAG.into());
-        task.clone_from(&draft.task);
-    }
     let (errors, others): (Vec<String>, Vec<String>) =
         draft.tags.iter().filter(|tag| concerns_advice(tag)).cloned().partition(|tag| tag.starts_with(ERROR_PREFIX));
-    tags.extend(others.into_iter().chain(errors));
-    tags.truncate(MAX_TAGS);
-    let mut draft = LessonDraft { task, domain: String::new(), tags, ..draft };
+    draft.domain.clear();
+    draft.tags = place.tags();
+    draft.tags.push(CONTRIBUTION_TAG.into());
+    LessonMark::PlaybookPart.mark(&mut draft);
+    if part.class().is_routine() {
+        LessonMark::Routine.mark(&mut draft);
+    } else {
+        draft.task.clear();
+    }
+    draft.tags.extend(others.into_iter().chain(errors));
+    draft.tags.truncate(MAX_TAGS);
     routine::hide_from_old_releases(&mut draft);
     let copy = Redactions::default().lesson(draft).map_err(|error| format!("its copy is not valid: {error}"))?;
-    if is_routine(part) && !routine::is_copy(part, &copy) {
+    if part.class().is_routine() && !routine::is_copy(part, &copy) {
         return Err("its code has the project's name, or something that redaction would change".into());
     }
     if Place::of(&copy.tags) == place { Ok(copy) } else { Err("its scope's name looks like a secret".into()) }

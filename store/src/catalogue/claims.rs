@@ -81,8 +81,8 @@ impl Inner {
             return self.assess_with(store, number, &cached.lesson, &[]);
         }
         let viewer = self.viewer(bank_state, id);
-        let is_example = self.entry(id).is_some_and(|entry| entry.is_example());
-        let settled = |assessment| if is_example { withdrawn_if_unsupported(assessment) } else { assessment };
+        let is_case = self.entry(id).is_some_and(|entry| entry.is_case());
+        let settled = |assessment| if is_case { withdrawn_if_unsupported(assessment) } else { assessment };
         if bank_state.tally.speaks_of(id) {
             return (bank_state.tally.assess(id, &viewer).map(settled), true);
         }

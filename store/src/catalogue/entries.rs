@@ -26,7 +26,7 @@ pub(super) const ENTRY_BYTES: usize = 60;
 pub(super) const STATES: [State; 5] =
     [State::Trusted, State::Unproven, State::Disputed, State::Withdrawn, State::Quarantined];
 
-/// Marks the row of an example.
+/// Marks the row of an example, or of any other case.
 pub(super) const EXAMPLE_FINGERPRINT: Fingerprint = Fingerprint([0xff; 6]);
 
 /// A lesson's metadata. Its body stays on disk.
@@ -49,7 +49,8 @@ pub(super) struct LessonEntry {
 }
 
 impl LessonEntry {
-    pub fn is_example(&self) -> bool {
+    /// [`LessonClass::is_case`](crate::lesson_class::LessonClass::is_case), as it was decoded when the lesson arrived.
+    pub fn is_case(&self) -> bool {
         self.fingerprint == EXAMPLE_FINGERPRINT
     }
 

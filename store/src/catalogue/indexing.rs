@@ -12,7 +12,8 @@ use super::{
     task_key,
 };
 use crate::{
-    example::{Situation, SituationKey, is_example},
+    example::{Situation, SituationKey},
+    lesson_class::{Classified, LessonClass},
     sameness::text_hash,
     search::{
         embed::{BuiltinEmbedder, Embedder},
@@ -40,9 +41,13 @@ pub struct Analysis {
 impl Analysis {
     /// Embeds and hashes a lesson, and scans it for credentials.
     pub fn of(lesson: &Lesson) -> Self {
-        if is_example(lesson) {
-            return Self::of_example(lesson);
+        match lesson.class() {
+            LessonClass::Text(_) | LessonClass::Routine(_) => Self::of_advice(lesson),
+            LessonClass::Case(_) | LessonClass::Mixed { .. } => Self::of_example(lesson),
         }
+    }
+
+    fn of_advice(lesson: &Lesson) -> Self {
         let text = lesson.text();
         let text_hash = text_hash(lesson);
         let vectors = BuiltinEmbedder::new().embed(&[&lesson.task, &text]).unwrap_or_else(|error| {
@@ -125,10 +130,10 @@ impl Inner {
             let slot = self.entries.push(&entry);
             self.classify(slot);
             self.keys.insert(slot, keys);
-            if secret.is_none() && !entry.is_example() {
+            if secret.is_none() && !entry.is_case() {
                 self.embedders.add(slot);
             }
-            let task = if entry.is_example() { "" } else { lesson.task.as_str() };
+            let task = if entry.is_case() { "" } else { lesson.task.as_str() };
             documents.push(Document { id: lesson.id().0, texts: [task, text], vectors });
         }
         NewLessons { first, documents }

@@ -102,7 +102,7 @@ impl Inner {
         };
         let Some(mut entry) = self.entries.get(slot as usize) else { return };
         let assessment = self.overridden(store, number, id, assessment);
-        let is_overruled = assessment.basis == Basis::WithdrawnByCurator && !entry.is_example();
+        let is_overruled = assessment.basis == Basis::WithdrawnByCurator && !entry.is_case();
         let trust = &mut self.bank_states[usize::from(number)].trust;
         let view = View { bank_number: number, state: assessment.state, weight: assessment.weight };
         entry.set_view(number, (!trust.roster.role(&self.me).left).then_some(view));

@@ -19,7 +19,7 @@ use folklore_protocol::{Lesson, LessonId};
 use self::queue::Queue;
 pub(super) use self::wakeups::{Waiter, Wakeups};
 use crate::{
-    example::is_example,
+    lesson_class::Classified,
     memo::Memo,
     search::embed::{EmbedError, Embedder, EmbedderIdentity},
 };
@@ -164,7 +164,7 @@ impl Reranker {
 ///
 /// The vectors are stored, so a change of these texts needs a new revision in the model's identity.
 pub(super) fn embed_lesson(model: &dyn Embedder, lesson: &Lesson) -> Result<Vectors, EmbedError> {
-    let document = if is_example(lesson) { lesson.task.clone() } else { document(lesson) };
+    let document = if lesson.class().is_case() { lesson.task.clone() } else { document(lesson) };
     let mut texts = vec![document.as_str()];
     if !lesson.task.is_empty() && lesson.task != document {
         texts.push(&lesson.task);

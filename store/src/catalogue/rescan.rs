@@ -80,7 +80,7 @@ pub(super) fn apply_scan_results(index: &Index, results: &[ScanResult]) {
             continue;
         }
         if secret == 0 {
-            if !entry.is_example() {
+            if !entry.is_case() {
                 inner.embedders.add(*slot);
             }
         } else {

@@ -84,7 +84,7 @@ impl VectorSpaces {
         // Quarantined lessons must not be sent to an embedding service.
         let clean = (0u32..)
             .zip(inner.entries.iter())
-            .filter(|(_, entry)| entry.secret == 0 && !entry.gone && !entry.is_example());
+            .filter(|(_, entry)| entry.secret == 0 && !entry.gone && !entry.is_case());
         let lessons: Vec<(u32, [u8; 32])> = clean.map(|(slot, entry)| (slot, entry.id.0)).collect();
         let identity = embedder.identity().clone();
         let (waiting, notes) = inner.ranker.open_other(identity, gate, self.index.dir.as_deref(), &lessons);

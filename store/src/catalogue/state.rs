@@ -24,7 +24,8 @@ use super::{
     summaries::SummaryCache,
 };
 use crate::{
-    example::{Situation, SituationKey, is_example},
+    example::{Situation, SituationKey},
+    lesson_class::Classified,
     search::{index::dense::SlotSet, recall::Ranker},
     storage::bank::{BankInfo, Store},
 };
@@ -202,14 +203,14 @@ impl Inner {
         if let Some(slots) = self.domains.slots.get_mut(entry.domain as usize) {
             slots.push(slot);
         }
-        self.ranker.examples += usize::from(entry.is_example());
+        self.ranker.examples += usize::from(entry.is_case());
         self.show(slot);
     }
 
     /// Updates the banks' sets of slots from an entry's views.
     pub(super) fn show(&mut self, slot: u32) {
         let Some(entry) = self.entries.get(slot as usize) else { return };
-        if entry.is_example() {
+        if entry.is_case() {
             return self.show_example(slot, &entry);
         }
         let mut anywhere = false;
@@ -346,7 +347,7 @@ impl Inner {
     pub fn embed(&mut self, store: &Store, slot: u32) {
         let lesson = self.entries.get(slot as usize).and_then(|entry| store.lesson(&entry.id).ok().flatten());
         let Some(lesson) = lesson else { return };
-        let (task, text) = if is_example(&lesson) {
+        let (task, text) = if lesson.class().is_case() {
             ("", Situation::indexed(&lesson).search_text())
         } else {
             (lesson.task.as_str(), lesson.text())
@@ -401,7 +402,7 @@ impl Inner {
             if let Some(slots) = self.domains.slots.get_mut(entry.domain as usize) {
                 slots.retain(|other| *other != slot);
             }
-            if entry.is_example() {
+            if entry.is_case() {
                 self.ranker.examples = self.ranker.examples.saturating_sub(1);
                 self.show_example(slot, &LessonEntry { view: None, more_views: Vec::new(), ..entry.clone() });
             }

@@ -24,9 +24,9 @@ fn templated(question: &str) -> String {
 
 #[test]
 fn the_marker_is_a_credential_only_to_releases_without_examples() {
-    assert!(fires(MARKER_TAG, Classes::CREDENTIAL).is_some());
     let original = example(&["respond: Which kiln?", "look_up {}"], "The blue one.\n  Thanks", "respond: Done.");
     let lesson = original.to_lesson(&Sample::default(), &[]).unwrap();
+    assert!(lesson.tags.iter().any(|tag| fires(tag, Classes::CREDENTIAL).is_some()));
     assert_eq!(secret_in(&lesson), None);
     assert_eq!(Example::of(&lesson), Some(original));
 }

@@ -1,7 +1,7 @@
 //! Finds out what redaction would take from a model's lesson, before the lesson is stored.
 
 use folklore_protocol::{Evidence, Lesson};
-use folklore_store::learn::Draft;
+use folklore_store::{learn::Draft, lesson_class::Classified};
 
 use super::{
     error::{IngestError, Result},
@@ -23,7 +23,7 @@ pub(crate) struct Damage {
 
 impl Damage {
     pub(super) fn of(Draft { mut fields, mut evidence }: Draft, supplied: &Supplied) -> Option<Self> {
-        if routine::is_routine(&fields) {
+        if fields.class().is_routine() {
             fields = routine::in_words(&fields);
         }
         let before = given_text(&fields);
@@ -63,7 +63,7 @@ pub(super) fn redact_whole(
     supplied: &Supplied,
     redactions: &mut Redactions,
 ) -> Result<(Lesson, Evidence)> {
-    if routine::is_routine(&draft.fields)
+    if draft.fields.class().is_routine()
         && let Some(damage) = Damage::of(draft.clone(), supplied)
     {
         return Err(IngestError::PrivateWords(damage.words));

@@ -1,7 +1,7 @@
 //! Turns this node's automatic withdrawals into [proposals](crate::recall::proposals) while changes need approval.
 
 use folklore_protocol::{BankId, Claim, Record};
-use folklore_store::example::is_example;
+use folklore_store::lesson_class::Classified;
 
 use super::{
     Ingest,
@@ -64,7 +64,7 @@ impl ProposedRemovals<'_> {
             if !withdrawals.is_empty()
                 && withdrawals.into_iter().all(is_automatic_removal)
                 && let Some(teaching) = own.into_iter().rfind(|claim| claim.body().is_some())
-                && let Some(lesson) = catalogue.lesson(id)?.filter(|lesson| !is_example(lesson))
+                && let Some(lesson) = catalogue.lesson(id)?.filter(|lesson| !lesson.class().is_case())
             {
                 let proposal = Decision::ProposeRemoval { lesson: *id }.to_claim();
                 self.ingest.claim_at(bank, [(teaching.clone(), Some(lesson)), (proposal, None)].into_iter(), None)?;

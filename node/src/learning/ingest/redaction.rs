@@ -1,7 +1,7 @@
 //! Decides which values of a run its lessons must not repeat in a bank, and takes them out.
 
 use folklore_protocol::{BankId, Evidence, Lesson, LessonDraft};
-use folklore_store::{learn::Draft, run::Run};
+use folklore_store::{learn::Draft, lesson_class::Classified, run::Run};
 
 use super::{
     damage::{self, Damage},
@@ -65,7 +65,7 @@ impl Redaction<'_> {
     pub(super) fn remove_personal_details(&self, bank: &BankId, draft: &mut LessonDraft, redactions: &mut Redactions) {
         let strictness = self.ingest.library.strictness(bank);
         let is_strict = matches!(strictness, Strictness::CustomerData | Strictness::CorrectionWords);
-        if is_strict && !personal::is_personal(draft) && !routine::is_routine(draft) {
+        if is_strict && !personal::is_personal(draft) && !draft.class().is_routine() {
             redactions.remove_personal_details(draft);
         }
     }
@@ -98,7 +98,7 @@ impl Redaction<'_> {
         }
         if self.ingest.is_public(bank) {
             supplied
-        } else if routine::is_routine(lesson) {
+        } else if lesson.class().is_routine() {
             self.ingest.origins.unknown_to_readers(bank, &routine::in_words(lesson), supplied)
         } else {
             self.ingest.origins.unknown_to_readers(bank, lesson, supplied)
@@ -159,7 +159,7 @@ impl Redaction<'_> {
         let Draft { mut fields, mut evidence } = draft;
         supplied.keep_words(&words);
         // A routine waits whole. Its writer has left out any with a credential.
-        if !routine::is_routine(&fields) {
+        if !fields.class().is_routine() {
             Redactions::default().withhold(&mut fields, &mut evidence, &supplied);
         }
         supplied.mark_kept_answers(&mut fields);

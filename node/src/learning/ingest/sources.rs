@@ -2,17 +2,15 @@
 //!
 //! The links are settings of the store. They hold only hashes, and are never replicated.
 
-use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Claim, History, LessonId, RunDigest, canonical};
-use folklore_store::storage::{bank::MAX_SETTING_BYTES, jobs::Settings};
+use folklore_store::{
+    lesson_class::Classified,
+    storage::{bank::MAX_SETTING_BYTES, jobs::Settings},
+};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{error::Result, writer::Ingest};
-use crate::{
-    learning::source_id::SourceId,
-    privacy::sanitize::is_automatic,
-    recall::{Recipients, rules::RULE_TAG},
-};
+use crate::{learning::source_id::SourceId, privacy::sanitize::is_automatic, recall::Recipients};
 
 /// The confirmations of a lesson that get a link. Later ones show only in its published count.
 const MAX_CONFIRMATIONS: usize = 24;
@@ -138,7 +136,7 @@ impl LessonSources<'_> {
     }
 
     fn is_rule(&self, lesson: &LessonId) -> Result<bool> {
-        Ok(self.0.catalogue().lesson(lesson)?.is_some_and(|it| it.tags.has(RULE_TAG)))
+        Ok(self.0.catalogue().lesson(lesson)?.is_some_and(|it| it.class().is_rule()))
     }
 
     /// The sources that wrote or confirmed a lesson and still support it, each with its ids.
@@ -196,7 +194,7 @@ impl LessonSources<'_> {
         // A rule also rests on the runs behind its earlier versions, which may be another site's.
         let has_earlier_runs = catalogue
             .lesson(lesson)?
-            .is_some_and(|it| it.tags.has(RULE_TAG) && it.tags.iter().any(|tag| History::is_tag(tag)));
+            .is_some_and(|it| it.class().is_rule() && it.tags.iter().any(|tag| History::is_tag(tag)));
         Ok(standing.helped > 0
             || has_earlier_runs
             || standing.endorsed > 0

@@ -8,6 +8,7 @@ use folklore_fixes::tags::{FOLDS_PREFIX, PROPOSES_PREFIX, SUPERSEDES_PREFIX, Tag
 use folklore_protocol::{BankId, Claim, Lesson, LessonId, State, Verdict};
 use folklore_store::{
     example,
+    lesson_class::Classified,
     storage::bank::{BankInfo, Batch},
 };
 
@@ -27,7 +28,6 @@ use crate::{
         results::wording::bank_argument,
     },
     scope::EXCEPTION_PREFIX,
-    scripts::routine::is_routine,
 };
 
 /// The `induced_by` of an agent's lesson. Earlier releases also keep such a lesson waiting.
@@ -48,7 +48,7 @@ impl WriteTokens<'_> {
         }
         for lesson in batch.claims.iter().filter_map(|(_, lesson)| lesson.as_ref()) {
             // Agents hold such tokens, and this site's own code is not screened.
-            if is_routine(lesson) {
+            if lesson.class().is_routine() {
                 return Err(IngestError::RoutineByWriteToken);
             }
             if let Some(other) = self.overridden_bank(bank, lesson) {

@@ -8,18 +8,17 @@ use std::{
     time::{Duration, Instant},
 };
 
-use folklore_fixes::tags::Tags;
 use folklore_protocol::{
     BankId, Lesson, LessonId,
     duties::{Judges, Version},
 };
+use folklore_store::lesson_class::{Classified, LessonMark};
 
 use super::panels::{BankJudges, Panels};
 use crate::{
     banks::sync_watch::{MAX_STALL, SyncWatch},
-    recall::{rules::RULE_TAG, shown_text},
+    recall::shown_text,
     scope::Place,
-    scripts::routine::{ROUTINE_TAG, is_routine},
 };
 
 const READ_BATCH: usize = 256;
@@ -184,7 +183,7 @@ impl Incoming {
     fn read_next(&mut self) -> Vec<LessonId> {
         let catalogue = self.panels.ingest.catalogue();
         if self.subject == Subject::Routines {
-            let (ids, next) = catalogue.tagged_ids_from(ROUTINE_TAG, self.read);
+            let (ids, next) = catalogue.tagged_ids_from(LessonMark::Routine.index_key(), self.read);
             self.read = next;
             return ids;
         }
@@ -202,7 +201,7 @@ impl Incoming {
         }
         let Panels { ingest, approvals, .. } = &*self.panels;
         let lesson = ingest.catalogue().lesson(&id).ok()??;
-        if is_routine(&lesson) != (self.subject == Subject::Routines) {
+        if lesson.class().is_routine() != (self.subject == Subject::Routines) {
             return None;
         }
         let mut waits = Vec::new();
@@ -256,11 +255,11 @@ impl Incoming {
         let id = lesson.id();
         let catalogue = ingest.catalogue();
         // Every run of an agent starts with its routines and its tools', and they are few. Its hosts may be thousands.
-        let is_for_every_run = is_routine(lesson) && !matches!(Place::of(&lesson.tags), Place::Host(_));
+        let is_for_every_run = lesson.class().is_routine() && !matches!(Place::of(&lesson.tags), Place::Host(_));
         let written_ms = catalogue.teaching(&id, Some(bank)).map(|record| record.fields().at_ms);
         Some(Version {
             written_ms: written_ms.filter(|_| !is_for_every_run),
-            has_rivals: lesson.tags.has(RULE_TAG) && !catalogue.rivals(bank, &id).is_empty(),
+            has_rivals: lesson.class().is_rule() && !catalogue.rivals(bank, &id).is_empty(),
             is_needed: approvals.needs().has(&id),
             ..approvals.version(bank, &id)?
         })

@@ -5,7 +5,10 @@
 
 use folklore_fixes::tags::{CORRECTION, DECISION, FACT, TEMPORARY, Tags};
 use folklore_protocol::{BankId, Evidence, Lesson, LessonDraft, LessonId, LessonKind, Verdict};
-use folklore_store::catalogue::RemoteHits;
+use folklore_store::{
+    catalogue::RemoteHits,
+    lesson_class::{Classified, LessonMark},
+};
 use folklore_store::{
     learn::Draft,
     sameness::{Advice, Wording},
@@ -19,13 +22,9 @@ use crate::{
     api::{ApiError, ApiResult, ClosestLesson, SupersedeResponse, TeachResponse},
     banks::shards::Shards,
     environment,
-    privacy::sanitize::{Supplied, is_automatic, routine::is_routine},
+    privacy::sanitize::{Supplied, is_automatic},
     recall::{
-        Candidate, Selector,
-        kind_of_work::Fit,
-        redacted,
-        results::rests_on_right_answer,
-        rules::{RULE_TAG, is_in_other_playbook},
+        Candidate, Selector, kind_of_work::Fit, redacted, results::rests_on_right_answer, rules::is_in_other_playbook,
         triggers,
     },
     scope::{Scope, TEAM_TAG},
@@ -222,7 +221,7 @@ impl Teacher {
         let adds_something =
             is_for_further_agent || !new_phrases.is_empty() || lesson.fields.tags.iter().any(is_new_mark);
         // The writer of a rule may replace neither a person's lesson nor a pinned one.
-        let may_amend = !lesson.fields.tags.has(RULE_TAG) || self.0.ingest.library().is_plain_rule(known);
+        let may_amend = !lesson.fields.class().is_rule() || self.0.ingest.library().is_plain_rule(known);
         if may_amend && adds_something && known.lesson.content == lesson.fields.content {
             // The same words with another phrase, mark or agent can only be meant to add that.
             lesson.supersedes.push(Replaced { id: known.lesson.id(), bank: known.bank });
@@ -243,7 +242,8 @@ impl Teacher {
         }
         let project = lesson.projects.first()?;
         // A user may well return to an earlier decision, so only facts and rules count.
-        let role = if lesson.fields.tags.has(RULE_TAG) { RULE_TAG } else { FACT };
+        let is_rule = lesson.fields.class().is_rule();
+        let role = if is_rule { LessonMark::Rule.index_key() } else { FACT };
         Shards::of(ingest.store(), &lesson.bank).ids().iter().find_map(|shard| {
             let withdrawn = catalogue.withdrawn_tagged_ids(shard, &[project, role]).into_iter().rev();
             // No person has judged the text of a version that is lost or overruled.
@@ -254,7 +254,7 @@ impl Teacher {
                 !catalogue.later_versions(shard, id).is_empty() && catalogue.current_versions(shard, id).is_empty()
             };
             let removed = withdrawn
-                .filter(|id| !(ingest.was_retracted(shard, id) || is_void(id) || (role == RULE_TAG && is_orphan(id))))
+                .filter(|id| !(ingest.was_retracted(shard, id) || is_void(id) || (is_rule && is_orphan(id))))
                 .take(MAX_REMOVED);
             removed.filter_map(|id| catalogue.lesson(&id).ok()?).find(|known| repeats(lesson, known))
         })
@@ -294,7 +294,7 @@ impl Teacher {
         untagged.extend(self.outdated_held_versions(&bank, &replaced));
         let mut successor = self.successor(bank, Draft { fields, evidence }, &stated, &supersedes)?;
         // Routines share most of their words, which makes none a lookalike of another.
-        successor.is_exact |= is_routine(&successor.draft.fields);
+        successor.is_exact |= successor.draft.fields.class().is_routine();
         complete(&mut successor.draft.fields, is_by_model, ingest.now_ms());
         let response = self.replace(successor, |mut draft| {
             self.propose_further(&mut draft.fields, &untagged)?;
@@ -350,7 +350,7 @@ fn repeats(ProjectLesson { fields, projects, .. }: &ProjectLesson, known: &Lesso
     if own.is_personal != other.is_personal || own.place != other.place {
         return false;
     }
-    if is_in_other_playbook(&known.tags, &fields.tags) {
+    if is_in_other_playbook(known, &fields.tags) {
         return false;
     }
     // A mark that the known lesson lacks must not get lost.
@@ -371,7 +371,7 @@ fn complete(fields: &mut LessonDraft, is_by_model: bool, now_ms: u64) {
     if !is_decision {
         fields.tags.push(FACT.into());
     }
-    if is_by_model && !is_decision && !is_routine(fields) && sounds_temporary(&fields.content) {
+    if is_by_model && !is_decision && !fields.class().is_routine() && sounds_temporary(&fields.content) {
         fields.tags.push(TEMPORARY.into());
     }
     add_expiry(&mut fields.tags, now_ms);

@@ -1,14 +1,13 @@
 //! Stores a lesson that has waited for a person, or for its bank's declaration about customers' data.
 
-use folklore_fixes::tags::Tags;
 use folklore_protocol::LessonId;
+use folklore_store::lesson_class::Classified;
 
 use super::{Destination, ProjectLesson, Replaced, Teacher, waiting_line::next_version};
 use crate::{
     api::{ApiError, ApiResult, short_id},
     learning::ingest::{Placement, Relation, WaitingLesson},
     privacy::sanitize::{Strictness, Supplied},
-    recall::rules::RULE_TAG,
 };
 
 impl Teacher {
@@ -43,7 +42,7 @@ impl Teacher {
         };
         let id = taught.merged_into.as_ref().unwrap_or(&taught.id).parse::<LessonId>();
         let id = id.map_err(|_| ApiError::failed("the stored lesson has no valid id"))?;
-        if taught.new && waiting.fields.tags.has(RULE_TAG) {
+        if taught.new && waiting.fields.class().is_rule() {
             ingest.sources().link_rule(
                 &bank,
                 &id,

@@ -6,6 +6,7 @@ use folklore_fixes::tags::{FACT, FOLDS_PREFIX, PROPOSES_PREFIX, SUPERSEDES_PREFI
 use folklore_protocol::{BankId, Claim, History, Lesson, LessonDraft, LessonId, MAX_TAGS};
 use folklore_store::{
     learn::Draft,
+    lesson_class::Classified,
     sameness::{Advice, Wording, text_hash},
 };
 
@@ -18,7 +19,7 @@ use crate::{
         ApiError, ApiResult, ClosestLesson, SupersedeEffect, SupersedeResponse, SupersededLesson, TeachResponse,
         supersede,
     },
-    privacy::{personal::PERSONAL_TAG, sanitize::routine::is_routine},
+    privacy::personal::PERSONAL_TAG,
     recall::{folds_tag, proposals::proposal_tag, rules::is_in_other_playbook, triggers},
     scope::Scope,
 };
@@ -298,8 +299,8 @@ impl Teacher {
             found.retain(|it| self.0.ingest.is_same_bank(bank, &it.bank) && !old_texts.contains(&it.lesson));
             found.retain(|it| it.lesson.tags.has_project() == lesson.tags.has_project());
             // Another agent may have the same words in its own playbook, and would get nothing in their place.
-            found.retain(|it| !is_in_other_playbook(&it.lesson.tags, &lesson.tags));
-            found.retain(|it| is_routine(&it.lesson) == is_routine(lesson));
+            found.retain(|it| !is_in_other_playbook(&it.lesson, &lesson.tags));
+            found.retain(|it| it.lesson.class().is_routine() == lesson.class().is_routine());
             found
         };
         let mut related = Related::default();

@@ -1,15 +1,18 @@
 //! Keeps a routine code when a person writes or corrects it. The playbook's writer has checks of its own.
 
-use folklore_fixes::tags::{CORRECTION, Tags};
-use folklore_protocol::{Evidence, Lesson, LessonDraft, LessonKind};
-use folklore_store::run::one_line;
+use folklore_fixes::tags::CORRECTION;
+use folklore_protocol::{Evidence, Lesson, LessonDraft};
+use folklore_store::{
+    lesson_class::{Classified, LessonMark},
+    run::one_line,
+};
 
 use super::Teacher;
 use crate::{
     api::{self, ApiError, ApiResult},
     privacy::sanitize::Redactions,
     recall::authorship::Writer,
-    scripts::routine::{self, ROUTINE_TAG, is_routine},
+    scripts::routine,
 };
 
 /// What a person's routine must keep, whatever a successor inherits.
@@ -22,8 +25,8 @@ impl PersonsRoutine {
     /// `None` unless a person's draft is a routine, or replaces one. An agent may do neither, because this site's own
     /// code is not screened.
     pub fn of(fields: &LessonDraft, evidence: &Evidence, old: &[&Lesson]) -> ApiResult<Option<Self>> {
-        let earlier = old.iter().find(|old| is_routine(old));
-        if earlier.is_none() && !is_routine(fields) {
+        let earlier = old.iter().find(|old| old.class().is_routine());
+        if earlier.is_none() && !fields.class().is_routine() {
             return Ok(None);
         }
         let writer = Writer::named(&evidence.induced_by);
@@ -51,12 +54,11 @@ impl PersonsRoutine {
     pub fn apply(self, fields: &mut LessonDraft) -> ApiResult<()> {
         fields.content =
             routine::stored_code(&fields.content).map_err(|error| ApiError::bad_request(error.to_string()))?;
-        fields.kind = LessonKind::Procedure;
         fields.title = self.name;
         fields.task = self.description;
         fields.tags.retain(|tag| tag != CORRECTION);
-        if !fields.tags.has(ROUTINE_TAG) {
-            fields.tags.push(ROUTINE_TAG.into());
+        if !fields.class().is_routine() {
+            LessonMark::Routine.mark(fields);
         }
         Ok(())
     }

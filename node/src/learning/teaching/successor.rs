@@ -14,6 +14,7 @@ use folklore_protocol::{
 };
 use folklore_store::{
     learn::Draft,
+    lesson_class::{Classified, LessonMark},
     phrases::{MAX_PHRASES, add_phrase, condition},
     run::{one_line, shorten},
     sameness::Wording,
@@ -29,12 +30,7 @@ use crate::{
         readers::PRIVATE_TAG,
         sanitize::is_automatic,
     },
-    recall::{
-        is_hold_tag, kind_of_work,
-        results::SAFETY_TAG,
-        rules::{CHECK_TAG, PLAYBOOK_TAG, RULE_TAG},
-        support, triggers,
-    },
+    recall::{is_hold_tag, kind_of_work, results::SAFETY_TAG, support, triggers},
     scope::{self, PLACED_TAG, Place, Scope, StatedScope, TEAM_TAG},
     scripts::routine,
     workspace::notes,
@@ -158,10 +154,11 @@ impl Teacher {
         }
         routine::hide_from_old_releases(fields);
         // A person's correction of a part of a playbook takes that part's place.
-        if !is_personal && !is_automatic(&draft.evidence) && readable.iter().any(|old| old.tags.has(PLAYBOOK_TAG)) {
-            fields.tags.extend([PLAYBOOK_TAG.into(), RULE_TAG.into()]);
-            if readable.iter().any(|old| old.tags.has(CHECK_TAG)) {
-                fields.tags.push(CHECK_TAG.into());
+        if !is_personal && !is_automatic(&draft.evidence) && readable.iter().any(|old| old.class().is_playbook_part()) {
+            LessonMark::PlaybookPart.mark(fields);
+            LessonMark::Rule.mark(fields);
+            if readable.iter().any(|old| old.class().is_check()) {
+                LessonMark::Check.mark(fields);
             }
         }
         if is_personal {

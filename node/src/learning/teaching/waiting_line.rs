@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{Evidence, Lesson};
+use folklore_store::lesson_class::Classified;
 
 use super::{ProjectLesson, Replaced, Teacher, successor::is_history_tag};
 use crate::{
@@ -16,7 +17,7 @@ use crate::{
     recall::{
         Candidate,
         results::may_be_persons_word,
-        rules::{COPY_PREFIX, CORRECTED_TAG, MERGED_TAG, PLAYBOOK_TAG},
+        rules::{COPY_PREFIX, CORRECTED_TAG, MERGED_TAG},
     },
 };
 
@@ -70,7 +71,11 @@ impl Teacher {
     fn lesson_written_with(&self, waiting: &WaitingLesson) -> ApiResult<Option<Lesson>> {
         let fields = &waiting.fields;
         let is_rewrite = waiting.placement.as_ref().is_some_and(|it| it.replaces.is_some());
-        if is_rewrite || waiting.concern.is_some() || !fields.tags.has(PLAYBOOK_TAG) || fields.content.contains('\n') {
+        if is_rewrite
+            || waiting.concern.is_some()
+            || !fields.class().is_playbook_part()
+            || fields.content.contains('\n')
+        {
             return Ok(None);
         }
         let ingest = &self.0.ingest;
@@ -79,7 +84,7 @@ impl Teacher {
             if let Some(lesson) = ingest.catalogue().lesson(&linked.lesson)?
                 && linked.bank == waiting.bank
                 && lesson.title == fields.title
-                && lesson.tags.has(PLAYBOOK_TAG)
+                && lesson.class().is_playbook_part()
                 && self.0.approvals.inherent_danger(&lesson).is_none()
             {
                 found.push(lesson);

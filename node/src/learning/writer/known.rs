@@ -12,7 +12,7 @@ use std::{cmp::Reverse, sync::Arc};
 
 use folklore_fixes::tags::{CORRECTION, DECISION, FACT, Tags};
 use folklore_protocol::{BankId, Claim, Lesson, LessonDraft, LessonId, canonical::shorten};
-use folklore_store::{catalogue::RemoteHits, sameness::Wording};
+use folklore_store::{catalogue::RemoteHits, lesson_class::Classified, sameness::Wording};
 
 use super::{
     input::JobInput,
@@ -32,7 +32,7 @@ use crate::{
         Audience, Candidate,
         lineage::Lineage,
         redacted,
-        rules::{CHECK_TAG, RULE_TAG, reversals_of, track_of},
+        rules::{reversals_of, track_of},
         support, triggers,
     },
     scope::{Place, USUAL_HOST_TAG},
@@ -148,7 +148,7 @@ impl KnownLessons {
         let is_related = |it: &Candidate| {
             let tags = &it.lesson.tags;
             let is_in_project = !tags.has_project() || tags.projects().any(|project| source.projects.contains(project));
-            is_in_project && !tags.has(RULE_TAG)
+            is_in_project && !it.lesson.class().is_rule()
         };
         show(proposals.iter().map(|(it, _)| it.clone()).filter(is_related).collect(), MAX_NEAREST);
         show(self.most_confirmed(source, remote), MAX_CONFIRMED);
@@ -178,8 +178,8 @@ impl KnownLessons {
             is_disputed: self.ingest.library().is_in_disagreement(bank, &lesson.id()),
             is_unconfirmed_fix: self.ingest.library().is_unconfirmed_fix(bank, lesson, standing),
             is_kept_by_person: standing.endorsed_by_curator && self.was_proposed_for_removal(bank, &lesson.id()),
-            track: if is_inherited { None } else { track_of(&lesson.tags) },
-            is_check: !is_inherited && lesson.tags.has(CHECK_TAG),
+            track: if is_inherited { None } else { track_of(lesson) },
+            is_check: !is_inherited && lesson.class().is_check(),
             earlier_versions: Vec::new(),
             place: Place::of(&lesson.tags),
             place_label: String::new(),

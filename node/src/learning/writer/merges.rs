@@ -19,6 +19,7 @@ use folklore_protocol::{
     AuthorId, BankId, LessonId,
     duties::{MIN_FAN_IN, MergeTree, merge_wait_ms},
 };
+use folklore_store::lesson_class::Classified;
 
 use self::batch::{fan_in, may_share_call, take_batch};
 use super::{
@@ -31,7 +32,6 @@ use crate::{
     banks::{blocking::wait, sync_watch::SyncWatch},
     environment::environment_of,
     learning::run_log::source::Inquiry,
-    privacy::sanitize::routine::is_routine,
     recall::{Candidate, rules::MERGED_TAG},
     scope::Place,
     timing,
@@ -245,7 +245,7 @@ impl Merges {
         for (rule, own_terms) in rules.iter().copied().zip(&terms) {
             let mut others = Vec::from_iter(rules.iter().copied().zip(&terms));
             others.retain(|(it, _)| it.standing.authors != rule.standing.authors && may_share_call(it, rule));
-            others.retain(|(it, _)| is_routine(&it.lesson) == is_routine(&rule.lesson));
+            others.retain(|(it, _)| it.lesson.class().is_routine() == rule.lesson.class().is_routine());
             others.sort_by_cached_key(|(it, terms)| (frequencies.similarity(own_terms, terms), it.lesson.id()));
             // The last entry for an author stays, and that is the most similar.
             let nearest = BTreeMap::from_iter(others.into_iter().map(|(it, _)| (&it.standing.authors, it)));

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, LessonId};
+use folklore_store::lesson_class::Classified;
 
 use super::{
     LessonWriter,
@@ -15,10 +15,7 @@ use super::{
 use crate::{
     api::ApiResult,
     learning::ingest::WaitingLesson,
-    recall::{
-        removals::Removal,
-        rules::{RULE_TAG, written_ms},
-    },
+    recall::{removals::Removal, rules::written_ms},
 };
 
 impl LessonWriter {
@@ -71,7 +68,7 @@ impl LessonWriter {
 
     /// Call it when a person drops a lesson that waits outside the store.
     pub fn follow_discarding(&self, lesson: &WaitingLesson) -> ApiResult<()> {
-        let Some(placement) = lesson.placement.as_ref().filter(|_| lesson.fields.tags.has(RULE_TAG)) else {
+        let Some(placement) = lesson.placement.as_ref().filter(|_| lesson.fields.class().is_rule()) else {
             return Ok(());
         };
         let mut rule = lesson.fields.clone();

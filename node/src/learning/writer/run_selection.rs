@@ -18,7 +18,7 @@ use crate::{
 
 pub(super) trait RunSelection: Sync {
     /// The name of its *track*, if it has one. The evidence keeps a track's runs apart from all others, and its
-    /// lessons have the name as a [tag](crate::recall::rules::track_of).
+    /// lessons are [recognised](crate::recall::rules::track_of) by their class.
     fn track(&self) -> Option<&'static str> {
         None
     }

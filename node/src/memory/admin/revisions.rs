@@ -1,21 +1,22 @@
 //! Tells `doctor` which members run a release that knows no revisions.
 
 use folklore_protocol::MemberPresence;
-use folklore_store::storage::bank::BankInfo;
+use folklore_store::{lesson_class::LessonMark, storage::bank::BankInfo};
 
 use super::Admin;
 use crate::{
     api::{ApiResult, Check},
     banks::{blocking::wait, engine::REVISIONS, names::SiteNames},
     privacy::sanitize::brief,
-    recall::{decisions::has_decisions, rules::RULE_TAG},
+    recall::decisions::has_decisions,
 };
 
 impl Admin {
     /// It passes, because such a member keeps working. Only a bank with rules is checked.
     pub(super) fn check_revisions(&self, bank: &BankInfo) -> ApiResult<Option<Check>> {
         let catalogue = &self.banks.catalogue;
-        let has_rule = || catalogue.tagged_ids(&[RULE_TAG]).iter().any(|id| catalogue.teaches(&bank.id, id));
+        let has_rule =
+            || catalogue.tagged_ids(&[LessonMark::Rule.index_key()]).iter().any(|id| catalogue.teaches(&bank.id, id));
         if !has_decisions(bank) || (catalogue.rulebook(&bank.id, |it| it.is_empty()) && !has_rule()) {
             return Ok(None);
         }

@@ -9,7 +9,7 @@ use std::{
 use folklore_fixes::step::StepKind;
 use folklore_protocol::{Claim, Lesson};
 use folklore_store::{
-    example,
+    lesson_class::{Classified, without_case_marker},
     redact::{Allow, Class, Classes, RULES_VERSION, redact},
     run::{Run, Step, digest_hex},
     storage::{bank::Store, runs::log::RunError},
@@ -82,10 +82,9 @@ impl Audit {
         let texts =
             [&fields.title, &fields.applies_when, &fields.not_when, &fields.content, &fields.task, &fields.domain];
         // An example keeps its run's values on purpose.
-        let is_strict = (is_automatic || notes::is_note(&fields.tags)) && !example::is_example(fields);
+        let is_strict = (is_automatic || notes::is_note(&fields.tags)) && !fields.class().is_case();
         let supplied = private_values_of(fields, is_strict);
-        let texts =
-            texts.into_iter().chain(fields.tags.iter().filter(|tag| *tag != example::MARKER_TAG)).map(String::as_str);
+        let texts = texts.into_iter().chain(without_case_marker(&fields.tags)).map(String::as_str);
         self.scan_for(Classes::ALL, &|| format!("lesson {}", lesson.id()), texts, supplied);
     }
 

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, path::PathBuf};
 
 use folklore_protocol::{Lesson, LessonId};
 use folklore_store::{
-    example::MARKER_TAG,
+    lesson_class::without_case_marker,
     run::digest_hex,
     storage::runs::log::{RunError, RunInfo},
 };
@@ -118,7 +118,7 @@ fn lessons(banks: &Banks, phrase: &Phrase) -> ApiResult<BTreeSet<LessonId>> {
         }
         let texts =
             [&lesson.title, &lesson.applies_when, &lesson.not_when, &lesson.content, &lesson.task, &lesson.domain];
-        let tags = lesson.tags.iter().filter(|tag| *tag != MARKER_TAG);
+        let tags = without_case_marker(&lesson.tags);
         if texts.into_iter().chain(tags).any(|text| phrase.is_in(text)) || phrase.masks.is_in_example(lesson) {
             found.insert(lesson.id());
         }

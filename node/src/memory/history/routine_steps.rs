@@ -1,16 +1,16 @@
 //! Finds the steps in which a run has called its routines.
 
 use folklore_protocol::LessonId;
-use folklore_store::run::{Run, elide};
+use folklore_store::{
+    lesson_class::Classified,
+    run::{Run, elide},
+};
 
 use super::History;
 use crate::{
     api::{RoutineStep, script_id_in},
     privacy::sanitize::redacted,
-    scripts::{
-        account::trouble_in,
-        routine::{call_name, is_routine},
-    },
+    scripts::{account::trouble_in, routine::call_name},
 };
 
 const MAX_ERROR_BYTES: usize = 1_000;
@@ -25,7 +25,8 @@ impl History {
         }
         let mut found = Vec::new();
         for id in run.injected.iter().filter_map(|id| id.parse::<LessonId>().ok()) {
-            let Some(routine) = self.banks.catalogue.lesson(&id).ok().flatten().filter(|it| is_routine(it)) else {
+            let Some(routine) = self.banks.catalogue.lesson(&id).ok().flatten().filter(|it| it.class().is_routine())
+            else {
                 continue;
             };
             let name = call_name(&routine);

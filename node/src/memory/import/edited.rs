@@ -8,14 +8,14 @@ use std::collections::HashMap;
 use folklore_fixes::tags::Tags;
 use folklore_formats::{BankLesson, LineOrigin};
 use folklore_protocol::{BankId, Lesson, LessonDraft, LessonId};
-use folklore_store::{catalogue::QueryOptions, example::is_example};
+use folklore_store::{catalogue::QueryOptions, lesson_class::Classified};
 
 use crate::{
     api::{ApiResult, RuleFile, short_id},
     banks::{service::Banks, shards::Shards},
     memory::lessons::folder::text,
     privacy::sanitize::Redactions,
-    recall::{kind_of_work::work_tags, rules::RULE_TAG},
+    recall::kind_of_work::work_tags,
 };
 
 /// Why a line is not imported as a new lesson.
@@ -43,7 +43,7 @@ impl<'a> EditedLines<'a> {
         match line.origin {
             LineOrigin::EditOf(id) => self.with_id(line, id).map(Some),
             LineOrigin::ExportWithoutId => self.without_id(&line.fields),
-            LineOrigin::Other if line.fields.tags.has(RULE_TAG) => self.without_id(&line.fields),
+            LineOrigin::Other if line.fields.class().is_rule() => self.without_id(&line.fields),
             LineOrigin::Other | LineOrigin::Export => Ok(None),
         }
     }
@@ -107,7 +107,7 @@ impl<'a> EditedLines<'a> {
 fn current_lessons(banks: &Banks, bank: Option<&str>) -> ApiResult<HashMap<blake3::Hash, LessonId>> {
     let options = QueryOptions { bank: banks.catalogue_filter(bank)?, ..QueryOptions::default() };
     let (listed, _) = banks.catalogue.newest(&options, 0, usize::MAX);
-    let lessons = listed.iter().map(|it| &it.lesson).filter(|lesson| !is_example(lesson));
+    let lessons = listed.iter().map(|it| &it.lesson).filter(|lesson| !lesson.class().is_case());
     Ok(lessons.flat_map(|lesson| traits(lesson).into_iter().map(|it| (it, lesson.id()))).collect())
 }
 
@@ -116,7 +116,7 @@ fn traits(lesson: &LessonDraft) -> Vec<blake3::Hash> {
     let readers = Vec::from_iter(lesson.tags.projects().chain(work_tags(&lesson.tags)));
     let mut traits =
         vec![format!("title {readers:?} {}", lesson.title), format!("advice {readers:?} {}", lesson.content)];
-    if lesson.tags.has_project() || lesson.tags.has(RULE_TAG) {
+    if lesson.tags.has_project() || lesson.class().is_rule() {
         traits.push(format!("tags {:?}", lesson.tags));
     }
     traits.iter().map(|it| blake3::hash(it.as_bytes())).collect()

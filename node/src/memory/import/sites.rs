@@ -13,6 +13,7 @@ use folklore_formats::{
 };
 use folklore_os::dirs::canonicalize;
 use folklore_protocol::{MAX_TITLE_BYTES, canonical::shorten};
+use folklore_store::lesson_class::LessonMark;
 use tokio::sync::mpsc;
 
 pub(super) use self::hosts::SiteHosts;
@@ -24,7 +25,6 @@ use crate::{
         readers::Readers,
         sanitize::{NoteSubject, brief},
     },
-    recall::rules::PLAYBOOK_TAG,
     scope::{Host, Place},
 };
 
@@ -70,7 +70,7 @@ impl Reader<'_> {
         let folder_tags = Vec::from_iter(folders.filter_map(|folder| self.file_tag(&all_files_in(folder))));
         let mut lessons = Vec::new();
         for mut part in sites::parts(&name, &note.text) {
-            part.fields.tags.push(PLAYBOOK_TAG.into());
+            LessonMark::PlaybookPart.mark(&mut part.fields);
             bulk.withhold(&mut part.fields, &mut part.evidence, &supplied);
             part.fields.tags.extend_from_slice(&folder_tags);
             lessons.extend(places.iter().map(|place| at_place(&part, place)));

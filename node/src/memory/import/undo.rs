@@ -8,7 +8,7 @@ use std::{
 use folklore_fixes::lesson_text::successor_in;
 use folklore_formats::IMPORTED;
 use folklore_protocol::{AuthorId, BankId, Claim, Evidence, LessonId, RunDigest, rulebook::Loss};
-use folklore_store::{example, learn::digest_together, run::digest_hex, storage::bank::BankInfo};
+use folklore_store::{learn::digest_together, lesson_class::Classified, run::digest_hex, storage::bank::BankInfo};
 
 use super::{Importer, tidied::Tidied};
 use crate::{
@@ -240,7 +240,7 @@ impl Importer {
         let roster = banks.roster(bank);
         let is_own = |author: &AuthorId| roster.role(author).current_key == banks.me;
         let Changes { mut added, outdated, replaced } = self.changes(entry, bank, work, is_own)?;
-        let is_example = |id: &LessonId| matches!(banks.store.lesson(id), Ok(Some(it)) if example::is_example(&it));
+        let is_example = |id: &LessonId| matches!(banks.store.lesson(id), Ok(Some(it)) if it.class().is_case());
         let examples: BTreeSet<LessonId> = added.iter().copied().filter(is_example).collect();
         added = &added - &examples;
         let tidied = Tidied::of(banks, &bank.id, &added | &replaced)?.withdrawals;

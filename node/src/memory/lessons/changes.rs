@@ -1,7 +1,7 @@
 //! A rule's history: what each change did to its words, and who made it.
 
 use folklore_protocol::{BankId, Claim, Disclosure, Lesson, LessonId, Record};
-use folklore_store::{catalogue::Catalogue, phrases};
+use folklore_store::{catalogue::Catalogue, lesson_class::Classified, phrases};
 
 use super::{
     Lessons,
@@ -16,7 +16,6 @@ use crate::{
     learning::ingest::{RETIRED, is_retraction},
     privacy::sanitize::redacted,
     recall::{Audience, Eligibility, Library, authorship::Writer, rules::restored_from},
-    scripts::routine::is_routine,
     workspace::project,
 };
 
@@ -117,7 +116,7 @@ impl ChangeReader<'_> {
         let mut change = api::RuleChange {
             id: id.to_string(),
             title: lesson.as_ref().map(|lesson| redacted(&lesson.title)).unwrap_or_default(),
-            is_routine: lesson.as_ref().is_some_and(|lesson| is_routine(lesson)),
+            is_routine: lesson.as_ref().is_some_and(|lesson| lesson.class().is_routine()),
             kind: match parents.len() {
                 _ if event.is_removal() => RuleChangeKind::Removed,
                 _ if restores.is_some() => RuleChangeKind::Restored,
@@ -214,7 +213,7 @@ fn differences(old: &Lesson, new: &Lesson) -> Vec<Span> {
         [phrases::condition(old), phrases::condition(new)]
     };
     let exceptions = [old.not_when.clone(), new.not_when.clone()];
-    let descriptions = if is_routine(new) { [old.task.clone(), new.task.clone()] } else { Default::default() };
+    let descriptions = if new.class().is_routine() { [old.task.clone(), new.task.clone()] } else { Default::default() };
     for (label, [was, is]) in
         [("Title", titles), ("Description", descriptions), ("Applies when", conditions), ("Not when", exceptions)]
     {

@@ -7,7 +7,11 @@ use std::{
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Lesson, LessonId, results::PassRate};
-use folklore_store::{catalogue::QueryOptions, phrases};
+use folklore_store::{
+    catalogue::QueryOptions,
+    lesson_class::{Classified, LessonMark},
+    phrases,
+};
 
 use super::{
     Lessons,
@@ -21,7 +25,7 @@ use crate::{
     conversations::Conversations,
     environment,
     privacy::sanitize::redacted,
-    recall::{Audience, Recipients, review::Parties, rules::RULE_TAG},
+    recall::{Audience, Recipients, review::Parties},
     scope::{PLACED_TAG, TEAM_TAG},
     workspace::project,
 };
@@ -227,13 +231,15 @@ impl Lessons {
         let mut by_project: BTreeMap<String, Vec<LessonId>> = BTreeMap::new();
         let mut seen = HashSet::new();
         for shard in shards.ids() {
-            for id in catalogue.withdrawn_tagged_ids(shard, &[RULE_TAG]) {
+            for id in catalogue.withdrawn_tagged_ids(shard, &[LessonMark::Rule.index_key()]) {
                 if !seen.contains(&id)
                     && let Some(rule) = catalogue.lesson(&id)?
                 {
                     let project = rule.tags.projects().next();
-                    let ids =
-                        project.map_or_else(|| vec![id], |tag| catalogue.withdrawn_tagged_ids(shard, &[tag, RULE_TAG]));
+                    let ids = project.map_or_else(
+                        || vec![id],
+                        |tag| catalogue.withdrawn_tagged_ids(shard, &[tag, LessonMark::Rule.index_key()]),
+                    );
                     seen.extend(ids.iter().copied());
                     by_project.entry(project::main_name(&rule.tags)).or_default().extend(ids);
                 }
@@ -278,7 +284,7 @@ impl Lessons {
                     passed: rates.clone().map(|rate| rate.passed).sum(),
                     runs: rates.map(|rate| rate.runs).sum(),
                 },
-                earlier_results: if lesson.tags.has(RULE_TAG) {
+                earlier_results: if lesson.class().is_rule() {
                     self.ingest.library().earlier_runs(&bank, id).all.into()
                 } else {
                     PassRate::default().into()

@@ -10,6 +10,7 @@ use folklore_protocol::{BankId, Claim, Lesson, LessonId, Record, Standing, State
 use folklore_store::{
     catalogue::{Listed, QueryOptions},
     example::{Example, agent::may_be_same},
+    lesson_class::{Classified, LessonMark},
     sameness::Advice,
     storage::bank::BankInfo,
 };
@@ -23,7 +24,7 @@ use crate::{
     },
     privacy::{personal::PERSONAL_TAG, sanitize::redacted},
     recall::{Audience, Recipients, authorship::Writer, examples, review::Parties, rules::evidence_in},
-    scripts::routine::{ROUTINE_TAG, call_name, call_name_of, is_routine},
+    scripts::routine::{call_name, call_name_of},
     workspace::project,
 };
 
@@ -186,7 +187,7 @@ impl Lessons {
         let mut unsearched = 0;
         let tags = query.project.as_deref().and_then(|name| self.project_tags(name, banks));
         // The few routines may be older than a window of all lessons.
-        let tags = if query.routines { Some(vec![ROUTINE_TAG.to_owned()]) } else { tags };
+        let tags = if query.routines { Some(vec![LessonMark::Routine.index_key().to_owned()]) } else { tags };
         let tags = tags.map_or(vec![None], |tags| tags.into_iter().map(Some).collect());
         for bank in banks {
             let mut ids = BTreeSet::new();
@@ -318,14 +319,14 @@ impl Lessons {
             && query.agent.as_deref().is_none_or(|name| self.ingest.library().agents.is_called(&lesson.tags, name))
             && query.text.as_deref().is_none_or(has_words)
             && query.held.is_none_or(|held| held == self.held(lesson).is_some())
-            && (!query.routines || is_routine(lesson))
+            && (!query.routines || lesson.class().is_routine())
             && query.suspended.is_none_or(|wanted| wanted == self.ingest.library().is_suspended(&row.bank.id, lesson))
     }
 
     /// The call names of a routine and of its earlier versions, which older runs show. Empty for any other lesson.
     fn call_names(&self, Row { listed, bank, .. }: &Row<'_>) -> String {
         let lesson = &listed.lesson;
-        if !is_routine(lesson) {
+        if !lesson.class().is_routine() {
             return String::new();
         }
         let mut versions = self.banks.catalogue.earlier_versions(&bank.id, &lesson.id());
@@ -448,7 +449,7 @@ impl Lessons {
             writer: *writer,
             project: projects(&listed.lesson).next().map(redacted),
             agent_name: self.ingest.library().agents.name_of(&listed.lesson.tags),
-            call_name: is_routine(&listed.lesson).then(|| redacted(&call_name(&listed.lesson))),
+            call_name: listed.lesson.class().is_routine().then(|| redacted(&call_name(&listed.lesson))),
             suspended: self.ingest.library().is_suspended(&bank.id, &listed.lesson),
             given: self.given(group),
             given_elsewhere: self.given_elsewhere(group),

@@ -3,7 +3,7 @@
 use std::{cmp::Reverse, collections::BTreeMap};
 
 use folklore_protocol::{AuthorId, Lesson, LessonId, Record};
-use folklore_store::storage::bank::BankInfo;
+use folklore_store::{lesson_class::Classified, storage::bank::BankInfo};
 
 use super::Lessons;
 use crate::{
@@ -11,7 +11,6 @@ use crate::{
     banks::{names::SiteNames, peers::parse_node_id},
     environment::environment_of,
     privacy::sanitize::redacted,
-    scripts::routine::is_routine,
     stats::ended_runs::{CountedLessons, LessonKey, UseCounts},
 };
 
@@ -49,8 +48,8 @@ impl Lessons {
         };
         Ok(api::PeerLessons {
             site: SiteNames::new(&self.banks, &bank).of(&member),
-            lessons: group(&|lesson| !is_routine(lesson)),
-            routines: group(&|lesson| is_routine(lesson)),
+            lessons: group(&|lesson| !lesson.class().is_routine()),
+            routines: group(&|lesson| lesson.class().is_routine()),
             fixes: group(&|lesson| fixed.contains_key(&lesson.id())),
             listed: self.most_used(&taught, fixed),
             partial,
@@ -111,7 +110,7 @@ impl Lessons {
                 listed.push(api::PeerLesson {
                     id: id.to_string(),
                     title: redacted(&lesson.title),
-                    is_routine: is_routine(lesson),
+                    is_routine: lesson.class().is_routine(),
                     is_current: *is_current,
                     fixes: fixed.get(&id).cloned().unwrap_or_default(),
                     arrived: self.ingest.usage().arrival_of(&record.id()),

@@ -1,13 +1,12 @@
 //! When an agent's playbook has changed, for the trend of its costs.
 
 use folklore_protocol::BankId;
-use folklore_store::example::agent::may_be_same;
+use folklore_store::{example::agent::may_be_same, lesson_class::LessonMark};
 
 use super::{Lessons, handbook::marks_from, timeline::Timeline};
 use crate::{
     api::{AgentStats, ApiResult, ChangeMark},
     banks::shards::Shards,
-    recall::rules::PLAYBOOK_TAG,
     workspace::project,
 };
 
@@ -23,7 +22,11 @@ impl Lessons {
         let Some(first) = agent.trend.first() else { return Ok(Vec::new()) };
         let catalogue = &*self.banks.catalogue;
         let project = project::tag(&agent.project);
-        let tags = if agent.project.is_empty() { vec![PLAYBOOK_TAG] } else { vec![&project, PLAYBOOK_TAG] };
+        let tags = if agent.project.is_empty() {
+            vec![LessonMark::PlaybookPart.index_key()]
+        } else {
+            vec![&project, LessonMark::PlaybookPart.index_key()]
+        };
         let mut versions = Vec::new();
         for id in catalogue.tagged_ids(&tags).into_iter().rev().take(MAX_VERSIONS) {
             if catalogue.lesson(&id)?.is_some_and(|lesson| may_be_same(agent.work.as_slice(), &lesson.tags)) {

@@ -2,7 +2,7 @@
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Lesson, LessonId};
-use folklore_store::{example::agent::may_be_same, phrases};
+use folklore_store::{example::agent::may_be_same, lesson_class::Classified, phrases};
 
 use super::{Lessons, place_label::place_label};
 use crate::{
@@ -14,9 +14,9 @@ use crate::{
     learning::{ingest::WaitingLesson, writer::PLACE_CHARS},
     memory::agents::{Agent, ProjectAgents},
     privacy::sanitize::redacted,
-    recall::{Candidate, results::may_be_persons_word, rules::PLAYBOOK_TAG},
+    recall::{Candidate, results::may_be_persons_word},
     scope::{PLACED_TAG, Place},
-    scripts::routine::{call_name, is_routine},
+    scripts::routine::call_name,
 };
 
 const MAX_PLAYBOOKS: usize = 32;
@@ -39,7 +39,7 @@ impl Lessons {
     /// The lines of a bank's playbooks that wait in `review`. They may have a customer's words.
     pub(super) fn waiting_lines(&self, shards: &Shards) -> ApiResult<Vec<WaitingLesson>> {
         let mut waiting = self.ingest.waiting().all()?;
-        waiting.retain(|it| it.fields.tags.has(PLAYBOOK_TAG) && shards.contains(&it.bank));
+        waiting.retain(|it| it.fields.class().is_playbook_part() && shards.contains(&it.bank));
         Ok(waiting)
     }
 }
@@ -49,7 +49,7 @@ impl PlaybookReader<'_> {
     pub fn playbooks(&self, current: &[LessonId]) -> ApiResult<Vec<api::Playbook>> {
         let mut stored: Vec<Lesson> = Vec::new();
         for id in current {
-            stored.extend(self.lessons.banks.catalogue.lesson(id)?.filter(|lesson| lesson.tags.has(PLAYBOOK_TAG)));
+            stored.extend(self.lessons.banks.catalogue.lesson(id)?.filter(|lesson| lesson.class().is_playbook_part()));
         }
         let waiting = Vec::from_iter(self.waiting.iter().filter(|it| !it.fields.tags.has(PLACED_TAG) && self.has(it)));
         let mut agents = ProjectAgents::find(&self.lessons.ingest, self.project, self.shards.ids())?;
@@ -130,7 +130,7 @@ impl PlaybookReader<'_> {
                 && (*place == Place::Agent || !may_be_persons_word(&lesson, &standing))
         };
         let used_chars =
-            parts.filter(|it| !is_routine(it)).filter(takes_room).map(|it| it.content.chars().count()).sum();
+            parts.filter(|it| !it.class().is_routine()).filter(takes_room).map(|it| it.content.chars().count()).sum();
         api::PlaceRoom { used_chars, limit_chars: PLACE_CHARS }
     }
 
@@ -141,8 +141,8 @@ impl PlaybookReader<'_> {
             id: lesson.id().to_string(),
             title: redacted(&lesson.title),
             text: redacted(&lesson.content),
-            call_name: is_routine(lesson).then(|| redacted(&call_name(lesson))),
-            description: is_routine(lesson).then(|| redacted(&lesson.task)),
+            call_name: lesson.class().is_routine().then(|| redacted(&call_name(lesson))),
+            description: lesson.class().is_routine().then(|| redacted(&lesson.task)),
             applies_when: redacted(&phrases::condition(lesson)),
             not_when: redacted(&lesson.not_when),
             site_exception: !self.shards.contains(bank) && public_bank.is_none(),

@@ -6,7 +6,7 @@ use folklore_fixes::tags::PROJECT_PREFIX;
 use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonId, Standing};
 use folklore_store::{
     catalogue::{Listed, QueryOptions},
-    example::is_example,
+    lesson_class::Classified,
     sameness::Advice,
     storage::bank::BankInfo,
 };
@@ -21,7 +21,6 @@ use crate::{
     banks::{engine::local_bank, views::to_author},
     learning::teaching::{Replaced, Stated, rewording},
     privacy::sanitize::redacted,
-    scripts::routine::is_routine,
 };
 
 /// A lesson in one bank.
@@ -87,7 +86,7 @@ impl Lessons {
                     }));
                 }
             };
-            if is_example(old) {
+            if old.class().is_case() {
                 return Err(ApiError::bad_request(
                     "that is an example: change it with 'folklore end RUN --expected', or import a table with its task",
                 ));
@@ -95,7 +94,7 @@ impl Lessons {
             if bank.is_public() && request.bank.is_none() {
                 return Err(supersede::implicit_public_bank(&bank.name));
             }
-            let title = request.title.as_deref().or(is_routine(old).then_some(old.title.as_str()));
+            let title = request.title.as_deref().or(old.class().is_routine().then_some(old.title.as_str()));
             let draft = rewording(&request.content, title, Evidence::told(PERSON));
             if draft.fields.content == old.content && request.title.as_ref().is_none_or(|it| *it == old.title) {
                 if *is_copy {

@@ -2,7 +2,7 @@
 
 use folklore_fixes::tags::{CORRECTION, PROJECT_PREFIX, Tags};
 use folklore_protocol::{Evidence, Outcome};
-use folklore_store::{learn::Draft, storage::bank::BankInfo};
+use folklore_store::{learn::Draft, lesson_class::Classified, storage::bank::BankInfo};
 
 use super::Lessons;
 use crate::{
@@ -18,8 +18,7 @@ use crate::{
         readers::PRIVATE_TAG,
         sanitize::redacted_passages,
     },
-    recall::{rules::RULE_TAG, triggers},
-    scripts::routine::is_routine,
+    recall::triggers,
 };
 
 /// The author in the evidence of a lesson that the working agent wrote.
@@ -54,7 +53,7 @@ impl Lessons {
     /// A routine's code keeps its invisible characters as escapes, so its author needs no warning about them.
     pub(super) fn is_stored_routine(&self, response: &SupersedeResponse) -> bool {
         let stored = response.stored_id().and_then(|id| self.banks.catalogue.lesson(&id).ok()?);
-        stored.is_some_and(|lesson| is_routine(&lesson))
+        stored.is_some_and(|lesson| lesson.class().is_routine())
     }
 
     fn store_taught(
@@ -118,7 +117,7 @@ impl Lessons {
         let local = library.local_bank();
         let exceptions = library.site_exceptions();
         for Replaced { id, bank } in old.clone().into_iter().filter(|it| Some(it.bank) != local) {
-            let is_rule = self.banks.catalogue.lesson(&id)?.is_some_and(|lesson| lesson.tags.has(RULE_TAG));
+            let is_rule = self.banks.catalogue.lesson(&id)?.is_some_and(|lesson| lesson.class().is_rule());
             // A coding team's bank may be closed too, but its nodes write no rules.
             let is_fleets = library.has_wide_window() && self.mailboxes.is_fleet(&bank);
             if (is_rule || is_fleets) && !tags.has(EXCEPTION_TAG) {

@@ -7,7 +7,7 @@ use folklore_protocol::{
     AuthorId, BankId, Claim, Evidence, Lesson, LessonId, Outcome,
     results::{Evaluation, Finding, LessonResults},
 };
-use folklore_store::storage::bank::BankInfo;
+use folklore_store::{lesson_class::Classified, storage::bank::BankInfo};
 
 use super::{Lessons, place_label::place_label};
 use crate::{
@@ -18,10 +18,8 @@ use crate::{
         authorship::Writer,
         reliance::{self, LessonRecord},
         results::{FROM_CONVERSATION, FROM_CORRECTION, FROM_PAST_CASES, wording},
-        rules::PLAYBOOK_TAG,
     },
     scope::{PLACED_TAG, Place},
-    scripts::routine::is_routine,
 };
 
 /// The finding of a playbook's part that has no results.
@@ -132,7 +130,9 @@ impl Lessons {
     pub(super) fn is_given_whatever_the_task(&self, bank: &BankInfo, lesson: &Lesson) -> bool {
         let library = self.ingest.library();
         let is_given_whole = library.has_playbooks && library.is_fleet_bank(&bank.id);
-        is_routine(lesson) || lesson.tags.has(PLACED_TAG) || (lesson.tags.has(PLAYBOOK_TAG) && is_given_whole)
+        lesson.class().is_routine()
+            || lesson.tags.has(PLACED_TAG)
+            || (lesson.class().is_playbook_part() && is_given_whole)
     }
 
     fn trial(

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use folklore_protocol::{BankId, Claim, Disclosure, Evidence, History, Lesson, LessonId, Record, rulebook::Status};
-use folklore_store::{catalogue::Catalogue, example::is_example};
+use folklore_store::{catalogue::Catalogue, lesson_class::Classified};
 
 use crate::{
     api::{ApiResult, short_id},
@@ -84,7 +84,7 @@ impl Planner<'_> {
             _ if is_erased || banks.store.is_forgotten(id) => "its text is erased",
             _ if is_lost => "it went with one of its runs",
             None => "this site never received its text; go back at the site that wrote it",
-            Some((lesson, _)) if is_example(&lesson) => "it is an example, which follows its grades",
+            Some((lesson, _)) if lesson.class().is_case() => "it is an example, which follows its grades",
             _ if self.catalogue().kept_back_by(id).is_some() => "part of it looks like a secret",
             _ if !self.is_released(id)? => "it was never approved",
             Some((lesson, evidence)) => return Ok(Ok((lesson, evidence.clone()))),

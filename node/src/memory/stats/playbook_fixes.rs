@@ -5,14 +5,15 @@ use std::cell::OnceCell;
 
 use folklore_fixes::{ToolError, tags::Tags};
 use folklore_protocol::{BankId, Lesson, LessonId, State};
-use folklore_store::catalogue::Catalogue;
+use folklore_store::{
+    catalogue::Catalogue,
+    lesson_class::{Classified, LessonMark},
+};
 
 use crate::{
     api::RepeatedError,
     environment::{self, environment_of, names_project},
-    recall::rules::PLAYBOOK_TAG,
     scope::Place,
-    scripts::routine::is_routine,
     workspace::project,
 };
 
@@ -44,8 +45,11 @@ impl<'a> PlaybookFixes<'a> {
             let mut standings = self.banks.iter().filter_map(|bank| self.catalogue.standing(id, Some(bank)));
             standings.any(|(_, state, _)| matches!(state, State::Trusted | State::Unproven))
         };
-        let ids = self.catalogue.tagged_ids(&[PLAYBOOK_TAG]).into_iter().rev().filter(is_given);
-        ids.take(MAX_PARTS).filter_map(|id| self.catalogue.lesson(&id).ok()?).filter(|it| !is_routine(it)).collect()
+        let ids = self.catalogue.tagged_ids(&[LessonMark::PlaybookPart.index_key()]).into_iter().rev().filter(is_given);
+        ids.take(MAX_PARTS)
+            .filter_map(|id| self.catalogue.lesson(&id).ok()?)
+            .filter(|it| !it.class().is_routine())
+            .collect()
     }
 }
 

@@ -4,6 +4,7 @@ use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, History, LessonId, LessonKind, State};
 use folklore_store::{
     catalogue::{Listed, QueryOptions},
+    lesson_class::Classified,
     storage::bank::BankInfo,
 };
 
@@ -14,7 +15,6 @@ use crate::{
     learning::{ingest::Ingest, teaching::Teacher},
     privacy::personal::is_personal,
     recall::{Audience, Candidate, folds_tag},
-    scripts::routine::is_routine,
     workspace::project::Project,
 };
 
@@ -57,7 +57,7 @@ impl Pass<'_> {
         for bank in self.writable_banks(warnings)? {
             let first = lessons.len();
             for listed in self.read(&bank, warnings) {
-                if is_routine(&listed.lesson) || !concerns(&listed, &projects) || !self.trusts(&bank, &listed) {
+                if listed.lesson.class().is_routine() || !concerns(&listed, &projects) || !self.trusts(&bank, &listed) {
                     continue;
                 }
                 let Listed { lesson, state, standing } = listed;

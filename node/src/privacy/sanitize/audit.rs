@@ -2,6 +2,7 @@
 
 use folklore_fixes::tags::{CORRECTION, RECOVERY};
 use folklore_protocol::{Evidence, LessonDraft};
+use folklore_store::lesson_class::Classified;
 
 use super::{
     placeholder, routine,
@@ -25,7 +26,7 @@ pub(crate) fn is_automatic(evidence: &Evidence) -> bool {
 ///
 /// Values are withheld only from automatic lessons and from notes, so any other lesson has none to report.
 pub(crate) fn private_values_of(lesson: &LessonDraft, is_automatic_or_note: bool) -> Vec<Reason> {
-    if routine::is_routine(lesson) {
+    if lesson.class().is_routine() {
         return private_values_of(&routine::in_words(lesson), is_automatic_or_note);
     }
     // An import from an export keeps these tags, but not the evidence.

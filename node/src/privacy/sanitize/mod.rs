@@ -80,6 +80,6 @@ pub(crate) use self::{
     render::{replace_value, without_markers},
     span::Reason,
     strictness::Strictness,
-    supplied::{AnsweredCase, Answers, NoteSubject, PLAYBOOK_TAG, RecentValue, RecentValues, Supplied},
+    supplied::{AnsweredCase, Answers, NoteSubject, RecentValue, RecentValues, Supplied},
     tool_names::{documented_names, is_lookup},
 };

@@ -7,6 +7,7 @@ use folklore_protocol::{
     canonical::{Lines, normalise},
 };
 use folklore_store::{
+    lesson_class::Classified,
     redact::{Classes, redact},
     run::Run,
 };
@@ -65,7 +66,7 @@ impl Redactions {
     pub fn withhold(&mut self, fields: &mut LessonDraft, evidence: &mut Evidence, supplied: &Supplied) -> Vec<String> {
         // Patterns go first, because they name the kind of a secret.
         self.fields(fields);
-        if routine::is_routine(fields) {
+        if fields.class().is_routine() {
             let mut words = routine::in_words(fields);
             let before = words.content.clone();
             supplied.withhold(&mut words, evidence);

@@ -7,7 +7,6 @@ mod lexer;
 
 use std::collections::HashSet;
 
-pub(crate) use folklore_formats::{ROUTINE_TAG, is_routine};
 use folklore_protocol::{
     LessonDraft, LessonKind,
     canonical::{Lines, normalise},

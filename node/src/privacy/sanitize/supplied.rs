@@ -19,7 +19,6 @@ pub(crate) use self::{
     answers::{AnsweredCase, Answers},
     notes::NoteSubject,
     recent::{RecentValue, RecentValues},
-    withhold::PLAYBOOK_TAG,
 };
 use self::{
     failed_login::FailedLogin,

@@ -2,16 +2,10 @@
 
 use folklore_fixes::tags::{PROPOSES_PREFIX, SUPERSEDES_PREFIX, Tags};
 use folklore_protocol::{History, Lesson, LessonDraft, LessonId};
-use folklore_store::example::agent::may_be_same;
+use folklore_store::{example::agent::may_be_same, lesson_class::Classified};
 
 use super::{Approvals, danger_by_rules};
-use crate::{
-    recall::{
-        danger::Danger,
-        rules::{PLAYBOOK_TAG, line_body},
-    },
-    scripts::routine::is_routine,
-};
+use crate::recall::{danger::Danger, rules::line_body};
 
 impl Approvals {
     /// Whether a draft would be held for its danger, as the successor of the `replaced` lessons.
@@ -24,8 +18,8 @@ impl Approvals {
 
     /// Whether the rules hold a part of a playbook only for lines that a person has approved in an earlier version.
     pub(super) fn has_only_approved_lines(&self, lesson: &Lesson) -> bool {
-        if !lesson.tags.has(PLAYBOOK_TAG)
-            || is_routine(lesson)
+        if !lesson.class().is_playbook_part()
+            || lesson.class().is_routine()
             || matches!(self.inherent_danger(lesson), Some(Danger::Judged(_) | Danger::Verdict(_)))
         {
             return false;

@@ -4,12 +4,12 @@
 //! or for two of its author's [judges](super::judges).
 
 use folklore_protocol::{BankId, Evidence, Lesson, Standing};
+use folklore_store::lesson_class::Classified;
 
 use super::{Approvals, HeldLesson};
 use crate::{
     api::ApiResult,
     recall::{authorship::Writer, danger::Danger, rules::evidence_in, shown::shown_text},
-    scripts::routine::is_routine,
 };
 
 /// Where a routine that this site has not written comes from.
@@ -59,7 +59,7 @@ impl Approvals {
     }
 
     fn foreign_source(&self, lesson: &Lesson) -> Option<ForeignSource> {
-        if !is_routine(lesson) {
+        if !lesson.class().is_routine() {
             return None;
         }
         let library = &self.library;

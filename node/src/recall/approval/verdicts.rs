@@ -6,15 +6,12 @@
 use std::{collections::HashSet, sync::Arc};
 
 use folklore_protocol::{BankId, Claim, Lesson, LessonId, Voice};
-use folklore_store::example::is_example;
+use folklore_store::lesson_class::{Classified, LessonClass};
 
 use super::Approvals;
-use crate::{
-    recall::{
-        danger::{Danger, Harm},
-        decisions::{Decisions, has_decisions},
-    },
-    scripts::routine::is_routine,
+use crate::recall::{
+    danger::{Danger, Harm},
+    decisions::{Decisions, has_decisions},
 };
 
 impl Approvals {
@@ -56,7 +53,7 @@ impl Approvals {
         let is_held_by_rules =
             !matches!(self.inherent_danger(lesson), None | Some(Danger::Judged(_) | Danger::Verdict(_)));
         // An example quotes a user, who is no member.
-        let is_members_prose = !is_example(lesson) && !is_routine(lesson);
+        let is_members_prose = matches!(lesson.class(), LessonClass::Text(_));
         is_held_by_rules && is_members_prose && self.is_by_member(bank, &lesson.id()) && self.is_only_prose(lesson)
     }
 

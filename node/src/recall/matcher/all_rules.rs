@@ -4,10 +4,10 @@
 //! [unrelated](crate::recall::Selection::unrelated), so that the run's grade does not count for them.
 
 use folklore_fixes::tags::Tags;
-use folklore_store::example::agent::may_be_same;
+use folklore_store::{example::agent::may_be_same, lesson_class::LessonMark};
 
 use crate::{
-    recall::{Candidate, Selector, compact, eligibility::Status, kind_of_work::Fit, rules::RULE_TAG},
+    recall::{Candidate, Selector, compact, eligibility::Status, kind_of_work::Fit},
     scope::PLACED_TAG,
 };
 
@@ -95,9 +95,10 @@ impl Selector<'_> {
     /// The project's rules and exceptions that may be the agent's, stopped ones included, in the order of their ids.
     fn possible_rules(&self) -> Vec<Candidate> {
         let eligibility = &self.eligibility;
-        let mut lookups: Vec<Vec<&str>> = eligibility.projects.iter().map(|tag| vec![tag.as_str(), RULE_TAG]).collect();
+        let mut lookups: Vec<Vec<&str>> =
+            eligibility.projects.iter().map(|tag| vec![tag.as_str(), LessonMark::Rule.index_key()]).collect();
         if lookups.is_empty() {
-            lookups.push(vec![RULE_TAG]);
+            lookups.push(vec![LessonMark::Rule.index_key()]);
         }
         let mut rules = Vec::new();
         for tags in lookups {

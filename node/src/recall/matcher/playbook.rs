@@ -7,14 +7,13 @@ use std::cmp::Reverse;
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::Lesson;
-use folklore_store::example::agent::may_be_same;
+use folklore_store::{
+    example::agent::may_be_same,
+    lesson_class::{Classified, LessonMark},
+};
 
 use crate::{
-    recall::{
-        Candidate, Selection, Selector,
-        kind_of_work::work_tags,
-        rules::{CHECK_TAG, PLAYBOOK_TAG, RULE_TAG},
-    },
+    recall::{Candidate, Selection, Selector, kind_of_work::work_tags},
     scope::{Host, PLACED_TAG, Place, ToolSet, USUAL_HOST_TAG},
 };
 
@@ -38,7 +37,7 @@ impl Selector<'_> {
         for mut group in [self.agents_parts(), self.tools_parts(), self.usual_hosts_parts(usual)] {
             // All sites must give the same text.
             group.sort_by_key(|it| (Reverse(it.standing.evidence.iter().map(|it| it.attempts).max()), it.lesson.id()));
-            group.sort_by_key(|it| !it.lesson.tags.has(CHECK_TAG));
+            group.sort_by_key(|it| !it.lesson.class().is_check());
             parts.extend(group);
         }
         let is_fixed = self.eligibility.audience.has_fixed_part;
@@ -59,7 +58,7 @@ impl Selector<'_> {
     /// Whether a lesson comes with the playbook, and so must not take a place among the lessons for a task.
     pub(in crate::recall) fn comes_with_playbook(&self, lesson: &Lesson) -> bool {
         let audience = &self.eligibility.audience;
-        (audience.gets_playbook && lesson.tags.has(PLAYBOOK_TAG))
+        (audience.gets_playbook && lesson.class().is_playbook_part())
             || (audience.gets_places && lesson.tags.has(PLACED_TAG))
     }
 
@@ -90,7 +89,8 @@ impl Selector<'_> {
         if !eligibility.audience.gets_playbook {
             return Vec::new();
         }
-        let mut lessons = self.in_projects(&[PLAYBOOK_TAG, RULE_TAG], MAX_LESSONS);
+        let mut lessons =
+            self.in_projects(&[LessonMark::PlaybookPart.index_key(), LessonMark::Rule.index_key()], MAX_LESSONS);
         let work = &eligibility.audience.work;
         lessons.retain(|it| !it.lesson.tags.has(PLACED_TAG) && may_be_same(work, &it.lesson.tags));
         // A run that does not describe its agent is taken for its project's only one.

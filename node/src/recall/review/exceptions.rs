@@ -4,17 +4,13 @@ use std::collections::BTreeSet;
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, History, Lesson, LessonId};
-use folklore_store::example::agent::may_be_same;
+use folklore_store::{example::agent::may_be_same, lesson_class::LessonMark};
 
 use super::Review;
 use crate::{
     api::short_id,
     privacy::personal::bank_tag,
-    recall::{
-        Candidate,
-        rules::{RULE_TAG, written_ms},
-        triggers,
-    },
+    recall::{Candidate, rules::written_ms, triggers},
 };
 
 /// What is in the shared bank now, in place of the rules that an exception names.
@@ -115,7 +111,7 @@ impl Review {
         let catalogue = &self.banks.catalogue;
         let tags = &exception.lesson.tags;
         let written = |it: &Candidate| written_ms(&catalogue.claims(&it.bank, &it.lesson.id()).ok()?);
-        let lookup = Vec::from_iter(tags.projects().take(1).map(String::as_str).chain([RULE_TAG]));
+        let lookup = Vec::from_iter(tags.projects().take(1).map(String::as_str).chain([LessonMark::Rule.index_key()]));
         let ids = catalogue.tagged_ids(&lookup);
         let mut rules = Vec::new();
         for bank in self.banks.all().iter().filter(|bank| tags.has(&bank_tag(&bank.id))) {

@@ -5,7 +5,8 @@ use std::io::{self, Write};
 use folklore_fixes::{step::message_words, tags::Tags};
 use folklore_protocol::{BankId, Lesson, LessonId, Standing, State};
 use folklore_store::{
-    example::{Example, Hidden, is_example},
+    example::{Example, Hidden},
+    lesson_class::Classified,
     storage::bank::BankInfo,
 };
 
@@ -20,7 +21,6 @@ use crate::{
         sanitize::{Redactions, redacted},
     },
     recall::{Approvals, Audience, Eligibility, authorship::Writer},
-    scripts::routine::is_routine,
     workspace::project,
 };
 
@@ -98,7 +98,7 @@ impl Export<'_> {
             return Ok(None);
         };
         let Some(lesson) =
-            self.ingest.store().lesson(&id)?.filter(|lesson| !is_example(lesson) && self.is_wanted(lesson))
+            self.ingest.store().lesson(&id)?.filter(|lesson| !lesson.class().is_case() && self.is_wanted(lesson))
         else {
             return Ok(None);
         };
@@ -151,7 +151,7 @@ impl Export<'_> {
         if self.request.for_agents && self.project.is_none() && environment_of(&lesson.tags).is_some() {
             return false;
         }
-        if self.request.for_agents && is_routine(lesson) {
+        if self.request.for_agents && lesson.class().is_routine() {
             return false;
         }
         let is_general = !lesson.tags.has_project();

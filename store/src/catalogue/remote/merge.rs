@@ -7,7 +7,7 @@ use folklore_protocol::{Assessment, AuthorId, BankId, Lesson, LessonId, Record, 
 use super::statistics;
 use crate::{
     catalogue::{Offered, Query, index::Index, is_hidden, secret_in},
-    example::is_example,
+    lesson_class::Classified,
     search::index::lexical::Statistics,
 };
 
@@ -84,7 +84,7 @@ pub(super) fn add_remote(
     if let Some(&author) = assessment.standing.authors.first().filter(|_| is_best && !is_hidden(assessment.state)) {
         let offer = Offered { lesson, author, peer };
         let hit = RemoteLesson { offer, bank: *bank, records, assessment };
-        if is_example(&hit.offer.lesson) {
+        if hit.offer.lesson.class().is_case() {
             hits.examples.push(hit);
         } else {
             hits.lessons.insert(id, hit);

@@ -2,7 +2,7 @@
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::LessonId;
-use folklore_store::learn::Draft;
+use folklore_store::{learn::Draft, lesson_class::Classified};
 
 use super::Committer;
 use crate::{
@@ -18,11 +18,7 @@ use crate::{
         },
     },
     privacy::sanitize::{Strictness, Supplied},
-    recall::{
-        given_text,
-        rules::{PLAYBOOK_TAG, RULE_TAG},
-        triggers,
-    },
+    recall::{given_text, triggers},
 };
 
 impl Committer {
@@ -98,7 +94,7 @@ impl Committer {
         is_outdated: impl Fn(&WaitingLesson) -> bool,
     ) -> ApiResult<()> {
         let is_agents = |it: &WaitingLesson| it.bank == source.bank && source.gets_rule(&it.all_tags());
-        let is_line = |it: &WaitingLesson| it.fields.tags.has(PLAYBOOK_TAG) && !it.fields.content.contains('\n');
+        let is_line = |it: &WaitingLesson| it.fields.class().is_playbook_part() && !it.fields.content.contains('\n');
         Ok(self.ingest.waiting().remove_all(|it| is_agents(it) && is_line(it) && is_outdated(it))?)
     }
 
@@ -129,7 +125,7 @@ impl Committer {
         waiting.placement = Some(Placement { projects: lesson.projects.clone(), scope, replaces, merges });
         waiting.sources = input.ids();
         let runs = self.ids_of_runs(input);
-        if waiting.fields.tags.has(RULE_TAG) {
+        if waiting.fields.class().is_rule() {
             for (run, ids) in runs.iter().filter(|(run, _)| !note.rests_on(source, run)) {
                 waiting.only_read.extend(ids);
                 // The name of its own run is among the sources too.

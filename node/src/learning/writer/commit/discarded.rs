@@ -1,6 +1,6 @@
 //! Recognises what a person has discarded in `review`, when the writer offers it again.
 
-use folklore_fixes::tags::Tags;
+use folklore_store::lesson_class::Classified;
 
 use crate::{
     api::ApiResult,
@@ -13,7 +13,6 @@ use crate::{
         },
     },
     privacy::sanitize::placeholder,
-    recall::rules::PLAYBOOK_TAG,
 };
 
 pub(super) struct Discarded {
@@ -54,7 +53,7 @@ impl Discarded {
     pub fn has_line(&self, line: &str, is_dangerous: bool) -> bool {
         let is_repeated = |lesson: &WaitingLesson| {
             let is_like = if is_dangerous && lesson.concern.is_some() { lines::are_wordings } else { lines::is_same };
-            lesson.fields.tags.has(PLAYBOOK_TAG) && lesson.fields.content.lines().any(|old| is_like(old, line))
+            lesson.fields.class().is_playbook_part() && lesson.fields.content.lines().any(|old| is_like(old, line))
         };
         self.has_word(line) || self.lessons.iter().any(is_repeated)
     }

@@ -7,6 +7,7 @@ use folklore_fixes::{
     tags::{DECISION, TEMPORARY},
 };
 use folklore_protocol::{Evidence, LessonId, LessonKind};
+use folklore_store::lesson_class::LessonMark;
 
 use super::{Background, Committer, answers::answers_for};
 use crate::{
@@ -23,7 +24,7 @@ use crate::{
     privacy::{
         readers::PRIVATE_TAG,
         run_policy::RunPolicy,
-        sanitize::{Caller, Supplied, routine::ROUTINE_TAG},
+        sanitize::{Caller, Supplied},
     },
     recall::{
         compact::{GUESS_TAG, PAST_CASES_TAG},
@@ -63,9 +64,8 @@ impl Committer {
             lesson.fields.kind = LessonKind::Pitfall;
         }
         if note.is_routine() {
-            lesson.fields.kind = LessonKind::Procedure;
+            LessonMark::Routine.mark(&mut lesson.fields);
             lesson.fields.task.clone_from(&note.task);
-            lesson.fields.tags.push(ROUTINE_TAG.into());
         }
         // Strategies and pitfalls compete for the briefing. What a user or a grader said about one subject comes with it.
         let is_about_one_subject = match note.kind {

@@ -1,12 +1,9 @@
 //! Tells an agent that works in many steps from one that makes single decisions, where one short run cannot.
 
-use folklore_store::example::agent::may_be_same;
+use folklore_store::{example::agent::may_be_same, lesson_class::LessonMark};
 
 use super::Evidence;
-use crate::{
-    learning::run_log::source::Source,
-    recall::{kind_of_work::work_tags, rules::PLAYBOOK_TAG},
-};
+use crate::{learning::run_log::source::Source, recall::kind_of_work::work_tags};
 
 /// A run with fewer steps may be a decision that has yet to get its grade.
 const MIN_STEPS: usize = 2;
@@ -55,7 +52,9 @@ impl Evidence {
     }
 
     fn has_playbook(&self, source: &Source) -> bool {
-        let tags = Vec::from_iter(source.projects.first().map(String::as_str).into_iter().chain([PLAYBOOK_TAG]));
+        let tags = Vec::from_iter(
+            source.projects.first().map(String::as_str).into_iter().chain([LessonMark::PlaybookPart.index_key()]),
+        );
         let ids = self.ingest.catalogue().tagged_ids(&tags);
         let mut parts = ids.iter().rev().filter_map(|id| self.ingest.library().current(&source.bank, id));
         parts.any(|part| {

@@ -48,7 +48,7 @@ impl Intake {
         let policy = RunPolicy::of_conversation(rule.lesson.tags.projects().cloned().collect(), false, true);
         let agent = rule.standing.evidence.first().map(|it| it.agent.clone()).unwrap_or_default();
         let work = work_tags(&rule.lesson.tags).cloned().collect();
-        let track = track_of(&rule.lesson.tags).map(String::from);
+        let track = track_of(&rule.lesson).map(String::from);
         let source = Source { work, track, ..Source::new(String::new(), agent, rule.bank, policy, 0) };
         self.queue_once(self.without_run(&source, inquiry), keys)
     }

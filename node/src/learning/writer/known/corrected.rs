@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use folklore_protocol::{Lesson, LessonId};
+use folklore_store::lesson_class::LessonMark;
 
 use super::KnownLessons;
 use crate::{
@@ -11,7 +12,7 @@ use crate::{
     recall::{
         Candidate,
         results::may_be_persons_word,
-        rules::{PLAYBOOK_TAG, evidence_in, is_writers},
+        rules::{evidence_in, is_writers},
     },
 };
 
@@ -23,7 +24,9 @@ impl KnownLessons {
     pub fn corrected_parts(&self, input: &JobInput) -> Vec<Candidate> {
         let source = &input.source;
         let catalogue = self.ingest.catalogue();
-        let tags = Vec::from_iter(source.projects.first().map(String::as_str).into_iter().chain([PLAYBOOK_TAG]));
+        let tags = Vec::from_iter(
+            source.projects.first().map(String::as_str).into_iter().chain([LessonMark::PlaybookPart.index_key()]),
+        );
         let mut ids = BTreeSet::from_iter(catalogue.tagged_ids(&tags));
         let places = self.places(input);
         ids.extend(places.tags().iter().flat_map(|tag| catalogue.tagged_ids(&[tag])));

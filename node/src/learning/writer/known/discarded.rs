@@ -2,6 +2,8 @@
 
 use std::cmp::Reverse;
 
+use folklore_store::lesson_class::Classified;
+
 use super::{KnownLessons, routines::refused_text};
 use crate::{
     api::ApiResult,
@@ -9,7 +11,6 @@ use crate::{
         ingest::WaitingLesson,
         writer::{input::JobInput, reflection::RemovedRule},
     },
-    privacy::sanitize::routine::is_routine,
     recall::Danger,
 };
 
@@ -22,7 +23,7 @@ impl KnownLessons {
         let mut discarded = self.ingest.waiting().discarded()?;
         discarded.retain(|it| self.ingest.is_same_bank(&source.bank, &it.bank) && source.gets_rule(&it.all_tags()));
         discarded.retain(|it| Danger::of(&it.fields.content, &[]) != Some(Danger::OverridesInstructions));
-        discarded.retain(|it| input.job.keeps_routines || !is_routine(&it.fields));
+        discarded.retain(|it| input.job.keeps_routines || !it.fields.class().is_routine());
         discarded.sort_by_key(|it| Reverse(it.discarded_ms));
         let mut refused = self.removed(input)?;
         refused.extend(discarded.into_iter().take(MAX_DISCARDED).map(describe));

@@ -3,6 +3,7 @@
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Lesson, LessonId};
 use folklore_store::{
+    lesson_class::Classified,
     phrases::Haystack,
     redact::{Classes, redact},
     sameness::Wording,
@@ -12,7 +13,6 @@ use super::{KnownLessons, routines::refused_text};
 use crate::{
     api::ApiResult,
     learning::writer::{input::JobInput, reflection::RemovedRule},
-    privacy::sanitize::routine::is_routine,
     recall::{redacted, removals::Removal},
 };
 
@@ -31,7 +31,7 @@ impl KnownLessons {
         let mut found = self.describe_removals(&removals)?;
         let places = self.places(input);
         found.retain(|(rule, _)| rule.as_ref().is_none_or(|it| places.has(&it.tags)));
-        found.retain(|(rule, _)| input.job.keeps_routines || rule.as_ref().is_none_or(|it| !is_routine(it)));
+        found.retain(|(rule, _)| input.job.keeps_routines || rule.as_ref().is_none_or(|it| !it.class().is_routine()));
         found.sort_by_cached_key(|(rule, _)| rule.as_ref().is_none_or(|it| new_runs.phrases_of(it).is_empty()));
         Ok(found.into_iter().map(|(_, described)| described).take(MAX_REMOVED).collect())
     }
@@ -52,7 +52,7 @@ impl KnownLessons {
             // Without its text, nothing shows whose lesson it was.
             let Some(lesson) = lesson else { continue };
             let is_in_scope = !lesson.tags.has_project() || source.shares_project(&lesson.tags);
-            if !is_in_scope || is_routine(&lesson) || !self.may_show_lesson(source, &lesson) {
+            if !is_in_scope || lesson.class().is_routine() || !self.may_show_lesson(source, &lesson) {
                 continue;
             }
             let bonus = if new_runs.phrases_of(&lesson).is_empty() { 0.0 } else { MIN_OVERLAP };

@@ -1,7 +1,10 @@
 //! Decides which jobs are about routines. No other prompt has any.
 
 use folklore_protocol::LessonDraft;
-use folklore_store::example::agent::may_be_same;
+use folklore_store::{
+    example::agent::may_be_same,
+    lesson_class::{Classified, LessonMark},
+};
 
 use super::KnownLessons;
 use crate::{
@@ -9,9 +12,9 @@ use crate::{
         run_log::source::{Inquiry, Source},
         writer::{input::JobInput, reflection::KnownRoutine},
     },
-    privacy::sanitize::{redacted, routine::is_routine},
+    privacy::sanitize::redacted,
     recall::Candidate,
-    scripts::routine::{ROUTINE_TAG, call_name},
+    scripts::routine::call_name,
 };
 
 impl KnownLessons {
@@ -22,7 +25,9 @@ impl KnownLessons {
     }
 
     fn has_routines(&self, source: &Source) -> bool {
-        let tags = Vec::from_iter(source.projects.first().map(String::as_str).into_iter().chain([ROUTINE_TAG]));
+        let tags = Vec::from_iter(
+            source.projects.first().map(String::as_str).into_iter().chain([LessonMark::Routine.index_key()]),
+        );
         self.rules(&source.bank, &tags).iter().any(|it| may_be_same(&source.work, &it.lesson.tags))
     }
 
@@ -31,7 +36,7 @@ impl KnownLessons {
         let asked = source.inquiry.as_ref().map_or(&[][..], Inquiry::lessons);
         let mut asked = asked.iter().filter_map(|id| self.ingest.catalogue().lesson(id).ok()?);
         source.tool_fingerprints.has_script_tool()
-            || (source.track.is_some() && asked.any(|lesson| is_routine(&lesson)))
+            || (source.track.is_some() && asked.any(|lesson| lesson.class().is_routine()))
     }
 
     /// Whether a rule is another site's code that has not been cleared for this one. A writer that kept the code would make it
@@ -49,7 +54,7 @@ impl KnownLessons {
 
 /// What a prompt says of a lesson that a person has refused. A routine's code would take the room of all others.
 pub(super) fn refused_text(lesson: LessonDraft) -> String {
-    if is_routine(&lesson) {
+    if lesson.class().is_routine() {
         format!("The routine {}: {}", lesson.title, redacted(&lesson.task))
     } else {
         lesson.content

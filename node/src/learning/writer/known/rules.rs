@@ -7,7 +7,10 @@ use std::{
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, LessonId, duties::MIN_FAN_IN};
-use folklore_store::phrases::Haystack;
+use folklore_store::{
+    lesson_class::{Classified, LessonMark},
+    phrases::Haystack,
+};
 
 use super::KnownLessons;
 use crate::{
@@ -20,12 +23,11 @@ use crate::{
             terms::{Frequencies, Terms},
         },
     },
-    privacy::sanitize::routine::is_routine,
     recall::{
         Candidate, Recipients,
         results::may_be_persons_word,
         retraction::is_removal,
-        rules::{RULE_TAG, are_both_restored, were_compared},
+        rules::{are_both_restored, were_compared},
     },
     scope::PLACED_TAG,
 };
@@ -46,7 +48,7 @@ impl KnownLessons {
     /// The current rules with these tags that are not held as dangerous. Stopped ones are included, and proposals
     /// stand in for their approved versions.
     pub fn rules(&self, bank: &BankId, tags: &[&str]) -> Vec<Candidate> {
-        let ids = self.ingest.catalogue().tagged_ids(&[tags, &[RULE_TAG]].concat());
+        let ids = self.ingest.catalogue().tagged_ids(&[tags, &[LessonMark::Rule.index_key()]].concat());
         if ids.is_empty() {
             return Vec::new();
         }
@@ -77,7 +79,7 @@ impl KnownLessons {
             rules.extend(placed);
         }
         rules.retain(|it| places.has(&it.lesson.tags));
-        rules.retain(|it| !is_routine(&it.lesson) || (input.job.keeps_routines && !self.is_unscreened(it)));
+        rules.retain(|it| !it.lesson.class().is_routine() || (input.job.keeps_routines && !self.is_unscreened(it)));
         if let Some(Inquiry::Merge { lessons }) = &source.inquiry {
             self.keep_merged_group(&mut rules, lessons);
         }
@@ -199,7 +201,9 @@ impl KnownLessons {
     /// Whether a text differs only in its counts from a rule that a person has removed.
     pub fn repeats_removed(&self, source: &Source, text: &str) -> bool {
         let catalogue = self.ingest.catalogue();
-        let tags = Vec::from_iter(source.projects.first().map(String::as_str).into_iter().chain([RULE_TAG]));
+        let tags = Vec::from_iter(
+            source.projects.first().map(String::as_str).into_iter().chain([LessonMark::Rule.index_key()]),
+        );
         Shards::of(self.ingest.store(), &source.bank).ids().iter().any(|shard| {
             let gone = catalogue.withdrawn_tagged_ids(shard, &tags).into_iter().rev().take(MAX_VERSIONS);
             let was_removed =
@@ -214,7 +218,7 @@ impl KnownLessons {
     pub fn former_versions(&self, bank: &BankId, project: Option<&String>) -> BTreeMap<LessonId, LessonId> {
         let catalogue = self.ingest.catalogue();
         let me = self.ingest.author();
-        let tags = Vec::from_iter(project.map(String::as_str).into_iter().chain([RULE_TAG]));
+        let tags = Vec::from_iter(project.map(String::as_str).into_iter().chain([LessonMark::Rule.index_key()]));
         let mut former = BTreeMap::new();
         for shard in Shards::of(self.ingest.store(), bank).ids() {
             let is_own = |id: &LessonId| {

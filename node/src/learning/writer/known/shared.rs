@@ -1,6 +1,6 @@
 //! Finds production's rules for the writer of another environment, whose agents get them too.
 
-use folklore_fixes::tags::Tags;
+use folklore_store::lesson_class::Classified;
 
 use super::KnownLessons;
 use crate::{
@@ -8,7 +8,7 @@ use crate::{
         input::JobInput,
         reflection::{KnownLesson, Replaceable},
     },
-    recall::{Candidate, rules::PLAYBOOK_TAG},
+    recall::Candidate,
 };
 
 const MAX_SHARED_RULES: usize = 64;
@@ -24,7 +24,9 @@ impl KnownLessons {
         let places = self.places(input);
         let mut rules = self.rules(&source.bank, &[]);
         rules.retain(|it| places.inherits(&it.lesson.tags) && self.may_show(source, it));
-        rules.sort_by_key(|it| (!it.lesson.tags.has(PLAYBOOK_TAG), !input.job.given_lessons.contains(&it.lesson.id())));
+        rules.sort_by_key(|it| {
+            (!it.lesson.class().is_playbook_part(), !input.job.given_lessons.contains(&it.lesson.id()))
+        });
         let describe = |rule: &Candidate| KnownLesson {
             place: places.place_of(&rule.lesson.tags),
             ..self.describe(input, rule, Replaceable::No)

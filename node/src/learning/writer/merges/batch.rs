@@ -3,12 +3,11 @@
 use std::collections::BTreeMap;
 
 use folklore_protocol::LessonId;
-use folklore_store::example::agent::may_be_same;
+use folklore_store::{example::agent::may_be_same, lesson_class::Classified};
 
 use super::Pair;
 use crate::{
     learning::writer::reflection::ROUTINES_BYTES,
-    privacy::sanitize::routine::is_routine,
     recall::{Candidate, rules::track_of},
     scope::Place,
 };
@@ -19,15 +18,16 @@ const MAX_MERGED_BYTES: usize = 20_000;
 
 /// Whether two rules are for one agent or one other place, and on one track.
 pub(super) fn may_share_call(one: &Candidate, other: &Candidate) -> bool {
+    let is_one_track = track_of(&one.lesson) == track_of(&other.lesson);
     let (one, other) = (&one.lesson.tags, &other.lesson.tags);
     let place = Place::of(one);
-    place == Place::of(other) && (place != Place::Agent || may_be_same(one, other)) && track_of(one) == track_of(other)
+    place == Place::of(other) && (place != Place::Agent || may_be_same(one, other)) && is_one_track
 }
 
 /// How many authors fit one call if each has as much as these `rules`.
 pub(super) fn fan_in(rules: &[&Candidate]) -> usize {
     let texts = Vec::from_iter(rules.iter().filter_map(|rule| text_bytes(rule)));
-    let routines = rules.iter().filter(|rule| is_routine(&rule.lesson));
+    let routines = rules.iter().filter(|rule| rule.lesson.class().is_routine());
     let routines_bytes: usize = routines.map(|rule| rule.lesson.content.len() + rule.lesson.task.len()).sum();
     let by_count = MAX_MERGED / texts.len().max(1);
     let by_text = MAX_MERGED_BYTES / texts.iter().sum::<usize>().max(1);
@@ -36,7 +36,7 @@ pub(super) fn fan_in(rules: &[&Candidate]) -> usize {
 
 /// `None` for a routine. Those have a room of their own in the prompt and in the answer.
 fn text_bytes(rule: &Candidate) -> Option<usize> {
-    if is_routine(&rule.lesson) { None } else { Some(rule.lesson.content.len()) }
+    if rule.lesson.class().is_routine() { None } else { Some(rule.lesson.content.len()) }
 }
 
 /// Takes out the pairs for one call about the agent of `first`. Pairs that share a rule stay together while they fit.

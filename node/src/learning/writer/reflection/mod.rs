@@ -107,7 +107,7 @@ pub(crate) struct KnownLesson {
     pub is_kept_by_person: bool,
     /// See [`RunSelection::track`](super::run_selection::RunSelection::track).
     pub track: Option<&'static str>,
-    /// See [`CHECK_TAG`](crate::recall::rules::CHECK_TAG).
+    /// See [`LessonMark::Check`](folklore_store::lesson_class::LessonMark::Check).
     pub is_check: bool,
     /// The lessons that it has replaced, if its mode shows which ones a run was given.
     pub earlier_versions: Vec<LessonId>,

@@ -13,7 +13,7 @@ use crate::{
         },
     },
     mistakes::MistakeRef,
-    recall::{Danger, rules::PLAYBOOK_TAG},
+    recall::{Danger, rules::PLAYBOOK_TRACK},
 };
 
 /// The mistake of the finding at `position`. If its name must not travel, the title of its fix stands in, provided that this may.
@@ -58,7 +58,7 @@ fn may_travel(committer: &Committer, answer: &Answered, finding: &Finding, name:
     }
     let note = Note {
         text: name.to_owned(),
-        track: Some(PLAYBOOK_TAG),
+        track: Some(PLAYBOOK_TRACK),
         judgement: answer.judgement.clone(),
         ..Note::default()
     };

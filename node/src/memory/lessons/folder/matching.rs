@@ -8,7 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Lesson, LessonId};
 use folklore_store::{
-    example::{agent::may_be_same, is_example},
+    example::agent::may_be_same,
+    lesson_class::{Classified, LessonMark},
     storage::bank::BankInfo,
 };
 
@@ -16,7 +17,7 @@ use super::{Lessons, known_places::KnownPlaces, text};
 use crate::{
     api::{ApiError, ApiResult, RuleFile, RuleFolder, RuleText},
     privacy::sanitize::brief,
-    recall::{kind_of_work::work_tags, proposals::proposal_tag, rules::RULE_TAG},
+    recall::{kind_of_work::work_tags, proposals::proposal_tag},
     scope::{PLACED_TAG, Place},
     workspace::project,
 };
@@ -74,7 +75,7 @@ impl<'a> Rules<'a> {
             by_text: BTreeMap::new(),
         };
         for id in project.map(|name| lessons.tagged_with_project(name)).unwrap_or_default() {
-            let is_projects = |it: &Lesson| !is_example(it) && it.tags.has_project() == (project != Some(""));
+            let is_projects = |it: &Lesson| !it.class().is_case() && it.tags.has_project() == (project != Some(""));
             if let Some(lesson) = rules.lesson(&id)?.filter(is_projects) {
                 let place = Place::of(&lesson.tags);
                 rules.places.add(&place);
@@ -243,7 +244,7 @@ impl Lessons {
     pub(super) fn tagged_with_project(&self, name: &str) -> Vec<LessonId> {
         let catalogue = &self.banks.catalogue;
         if name.is_empty() {
-            return catalogue.tagged_ids(&[RULE_TAG]);
+            return catalogue.tagged_ids(&[LessonMark::Rule.index_key()]);
         }
         let tags = self.mailboxes.history().synonyms(&project::tag(name));
         let mut ids = Vec::from_iter(BTreeSet::from_iter(tags.iter().flat_map(|tag| catalogue.tagged_ids(&[tag]))));

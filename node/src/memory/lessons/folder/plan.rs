@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use folklore_fixes::tags::{FACT, Tags};
+use folklore_fixes::tags::FACT;
 use folklore_formats::dropped_characters;
-use folklore_protocol::{Claim, Evidence, Lesson, LessonId, LessonKind, MAX_TAGS};
-use folklore_store::example::{
-    agent::{is_work_tag, may_be_same},
-    is_example,
+use folklore_protocol::{Claim, Evidence, Lesson, LessonDraft, LessonId, MAX_TAGS};
+use folklore_store::{
+    example::agent::{is_work_tag, may_be_same},
+    lesson_class::{Classified, LessonMark},
 };
 
 use super::{
@@ -21,13 +21,8 @@ use crate::{
     learning::teaching::{Replaced, Stated, Successor, rewording},
     memory::lessons::{removal::Target, teach::PERSON},
     privacy::sanitize::Redactions,
-    recall::{
-        compact,
-        kind_of_work::work_tags,
-        rules::{PLAYBOOK_TAG, RULE_TAG},
-    },
+    recall::{compact, kind_of_work::work_tags},
     scope::Place,
-    scripts::routine::{ROUTINE_TAG, is_routine},
     workspace::project,
 };
 
@@ -169,21 +164,24 @@ impl<'a> Planner<'a> {
         let RuleText { title, content, description, .. } = &file.text;
         let mut draft = rewording(content, Some(title), Evidence::told(PERSON));
         match &old {
-            Some(old) if is_example(old) => return Err(ApiError::bad_request("that version is an example")),
+            Some(old) if old.class().is_case() => return Err(ApiError::bad_request("that version is an example")),
             Some(_) => {}
-            None => draft.fields.tags = self.tags_of_new_part(file)?,
+            None => {
+                draft.fields.tags = self.tags_of_new_part(file)?;
+                LessonMark::Rule.mark(&mut draft.fields);
+                LessonMark::PlaybookPart.mark(&mut draft.fields);
+            }
         }
         if !description.is_empty() {
-            draft.fields.kind = LessonKind::Procedure;
+            LessonMark::Routine.mark(&mut draft.fields);
             draft.fields.task.clone_from(description);
-            draft.fields.tags.push(ROUTINE_TAG.into());
         }
         let replaced = Vec::from_iter(old.iter().map(|it| Replaced { id: it.id(), bank: rules.bank.id }));
         let mut successor = rules.lessons.teacher.successor(rules.bank.id, draft, &Stated::rewording(), &replaced)?;
         successor.is_exact = true;
         text::set_conditions(&mut successor.draft.fields, &file.text)?;
         if old.as_ref().is_none_or(|old| !rules.keeps_place(file, old)) {
-            move_to(&rules.place_in(file)?.unwrap_or_default(), &mut successor.draft.fields.tags)?;
+            move_to(&rules.place_in(file)?.unwrap_or_default(), &mut successor.draft.fields)?;
         }
 
         let mut redactions = Redactions::default();
@@ -199,7 +197,7 @@ impl<'a> Planner<'a> {
         if !redactions.report().is_empty() {
             self.warn(file, "a secret or personal data in it is masked, as the diff shows");
         }
-        let prose = if is_routine(&new) { description } else { content };
+        let prose = if new.class().is_routine() { description } else { content };
         if !dropped_characters([prose.as_str()]).is_empty() {
             self.warn(file, "it loses its invisible characters, such as joiners, because a lesson cannot hold them");
         }
@@ -213,7 +211,7 @@ impl<'a> Planner<'a> {
         if file.agent.as_ref().is_some_and(|tag| !is_work_tag(tag)) {
             return Err(ApiError::bad_request("the tag of its folder's agent is damaged: restore agent.toml"));
         }
-        let mut tags = Vec::from([RULE_TAG, PLAYBOOK_TAG, FACT].map(String::from));
+        let mut tags = vec![FACT.to_owned()];
         tags.extend(file.agent.clone());
         if !project.is_empty() {
             tags.push(project::tag(project));
@@ -284,11 +282,11 @@ impl<'a> Planner<'a> {
         let Plan { writes, .. } = &self.plan;
         let mut parts = self.staying();
         parts.extend(writes.iter().map(|it| &it.new));
-        parts.retain(|it| it.tags.has(PLAYBOOK_TAG));
+        parts.retain(|it| it.class().is_playbook_part());
         let parts = grouped(parts, |part| Place::of(&part.tags).likeness());
         let mut checked = BTreeSet::new();
         let mut warnings = Vec::new();
-        for Write { file, new, .. } in writes.iter().filter(|it| it.new.tags.has(PLAYBOOK_TAG)) {
+        for Write { file, new, .. } in writes.iter().filter(|it| it.new.class().is_playbook_part()) {
             let place = Place::of(&new.tags);
             let agent = if place == Place::Agent { work_tags(&new.tags).next() } else { None };
             if !checked.insert((place.clone(), agent)) {
@@ -349,10 +347,11 @@ fn grouped<T, K: Ord>(items: impl IntoIterator<Item = T>, key_of: impl Fn(&T) ->
     groups
 }
 
-fn move_to(place: &Place, tags: &mut Vec<String>) -> ApiResult<()> {
-    if !tags.has(PLAYBOOK_TAG) {
+fn move_to(place: &Place, part: &mut LessonDraft) -> ApiResult<()> {
+    if !part.class().is_playbook_part() {
         return Err(ApiError::bad_request("only a playbook entry has a scope: delete the line 'place:'"));
     }
+    let tags = &mut part.tags;
     tags.retain(|tag| !Place::is_tag(tag));
     tags.extend(place.tags());
     Ok(())

@@ -5,14 +5,13 @@ use folklore_protocol::{
     Lesson, LessonDraft,
     canonical::{Lines, normalise},
 };
-use folklore_store::phrases;
+use folklore_store::{lesson_class::Classified, phrases};
 
 use crate::{
     api::{ApiError, ApiResult, ExportedRule, RuleText},
     privacy::sanitize::redacted,
     recall::{agents::Agents, kind_of_work::work_tags, triggers},
     scope::{self, Place},
-    scripts::routine::is_routine,
 };
 
 /// The text as it is stored, which may have what a file must not.
@@ -20,7 +19,7 @@ pub(in crate::memory) fn unredacted(lesson: &LessonDraft) -> RuleText {
     RuleText {
         title: lesson.title.clone(),
         content: lesson.content.clone(),
-        description: if is_routine(lesson) { lesson.task.clone() } else { String::new() },
+        description: if lesson.class().is_routine() { lesson.task.clone() } else { String::new() },
         when: phrases::phrases(lesson).map(str::to_owned).collect(),
         applies_when: phrases::condition(lesson),
         not_when: scope::own_not_when(lesson),

@@ -10,7 +10,10 @@ use folklore_protocol::{
     MAX_TAGS, MAX_TASK_BYTES, MAX_TITLE_BYTES,
     canonical::{Lines, normalise, shorten},
 };
-use folklore_store::phrases::{add_phrase, condition, phrases};
+use folklore_store::{
+    lesson_class::LessonMark,
+    phrases::{add_phrase, condition, phrases},
+};
 
 use super::Supplied;
 use crate::privacy::sanitize::{
@@ -18,15 +21,12 @@ use crate::privacy::sanitize::{
     marker::{self, Fingerprint},
     names::mentions_credential,
     placeholder, reference, render,
-    routine::ROUTINE_TAG,
     scan::{Syntax, is_labelled_id, scan},
     shape::Shape,
     span::{Reason, Span, disjoint, is_within},
 };
 use crate::{environment::HIDING_PREFIX, privacy::personal::SCOPE_PREFIX};
 
-/// Marks a rule that is part of its agent's playbook. A run may have the same word as a value, and the tag still stays.
-pub(crate) const PLAYBOOK_TAG: &str = "playbook";
 /// So many words in a row identify a message.
 const MIN_MESSAGE_WORDS: usize = 5;
 
@@ -87,7 +87,8 @@ impl Supplied {
             |tag: &str| [ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX, SCOPE_PREFIX].iter().any(|it| tag.starts_with(it));
         draft.tags.retain(|tag| {
             is_structural(tag)
-                || [PLAYBOOK_TAG, ROUTINE_TAG].contains(&tag.as_str())
+                // These marks are plain words, which a run may also have as values.
+                || matches!(LessonMark::of_tag(tag), Some(LessonMark::PlaybookPart | LessonMark::Routine))
                 || tag.starts_with(HIDING_PREFIX)
                 || all.withhold_from_label(&mut tag.clone(), MAX_TAG_BYTES) == 0
         });

@@ -2,7 +2,7 @@
 
 use folklore_fixes::tags::{CORRECTION, Tags};
 use folklore_protocol::{BankId, LessonId, results::Finding};
-use folklore_store::catalogue::RemoteHits;
+use folklore_store::{catalogue::RemoteHits, lesson_class::Classified};
 
 use super::{Conversation, check::LIMITS};
 use crate::{
@@ -17,7 +17,7 @@ use crate::{
         },
     },
     privacy::sanitize::is_automatic,
-    recall::{Candidate, Recipients, reliance::FROM_VERDICT, rules::RULE_TAG},
+    recall::{Candidate, Recipients, reliance::FROM_VERDICT},
 };
 
 impl LessonSelection for Conversation {
@@ -37,7 +37,7 @@ fn replaceable(known: &KnownLessons, input: &JobInput, candidate: &Candidate) ->
     if input.job.earlier_lessons.contains(&lesson.id()) {
         return Replaceable::Yes;
     }
-    let is_too_long = lesson.tags.has(RULE_TAG) && lesson.content.chars().count() > LIMITS.chars;
+    let is_too_long = lesson.class().is_rule() && lesson.content.chars().count() > LIMITS.chars;
     // An undo could not take back what an import did to another member's lesson.
     let is_irreversible = source.import_stamp_ms.is_some() && standing.authors != [known.ingest.author()];
     if !source.shares_project(&lesson.tags) || is_irreversible || is_too_long {

@@ -26,7 +26,7 @@ use crate::{
             Note, Operation, Reflection, quotations, writes_routine,
         },
     },
-    recall::rules::PLAYBOOK_TAG,
+    recall::rules::PLAYBOOK_TRACK,
     scope::Place,
 };
 
@@ -80,7 +80,7 @@ impl Checks for Playbook {
             note.is_check = is_check(note, change, &checker.reflection.input)?;
             let replaces_other = !change.old.is_empty() && change.old.iter().all(|old| old.track.is_none());
             if note.is_check || !replaces_other {
-                note.track = Some(PLAYBOOK_TAG);
+                note.track = Some(PLAYBOOK_TRACK);
             }
             if note.is_check {
                 // A host's parts may come after the call that the check is about.

@@ -2,7 +2,7 @@
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::Outcome;
-use folklore_store::catalogue::RemoteHits;
+use folklore_store::{catalogue::RemoteHits, lesson_class::Classified};
 
 use super::{Playbook, places};
 use crate::{
@@ -14,11 +14,7 @@ use crate::{
         reflection::{KnownLesson, RemovedRule, Replaceable},
         visits::Visits,
     },
-    privacy::sanitize::routine::is_routine,
-    recall::{
-        Candidate,
-        rules::{CHECK_TAG, PLAYBOOK_TAG},
-    },
+    recall::{Candidate, rules::PLAYBOOK_TRACK},
     scope::{Host, PLACED_TAG},
     scripts::routine::named_hosts,
 };
@@ -31,12 +27,12 @@ impl LessonSelection for Playbook {
     fn choose(&self, known: &KnownLessons, input: &JobInput, remote: &RemoteHits) -> Vec<KnownLesson> {
         let corrected = known.corrected_parts(input);
         let is_corrected = |it: &Candidate| corrected.iter().any(|part| part.lesson.id() == it.lesson.id());
-        let is_playbook = |it: &Candidate| it.lesson.tags.has(PLAYBOOK_TAG) || is_corrected(it);
+        let is_playbook = |it: &Candidate| it.lesson.class().is_playbook_part() || is_corrected(it);
         let (mut lessons, other_rules): (Vec<_>, Vec<_>) =
             known.rules_of_agent(input).into_iter().partition(is_playbook);
         lessons.extend(corrected.iter().cloned());
         lessons.sort_by(|one, other| one.lesson.title.cmp(&other.lesson.title));
-        lessons.sort_by_key(|it| (is_routine(&it.lesson), !it.lesson.tags.has(CHECK_TAG)));
+        lessons.sort_by_key(|it| (it.lesson.class().is_routine(), !it.lesson.class().is_check()));
         if !input.source.is_merge() {
             let others = known.candidates(input, remote, other_rules).into_iter().filter(|it| !is_playbook(it));
             lessons.extend(others.take(MAX_OTHER_LESSONS));
@@ -67,7 +63,7 @@ impl LessonSelection for Playbook {
                 }
             }
             if is_corrected(it) {
-                lesson.track = Some(PLAYBOOK_TAG);
+                lesson.track = Some(PLAYBOOK_TRACK);
                 lesson.correction = Some(known.correction(it));
             }
             lesson

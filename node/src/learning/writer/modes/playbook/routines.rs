@@ -28,7 +28,7 @@ use crate::{
         brief, placeholder,
         routine::{all_words, wordings},
     },
-    recall::{MAX_ROUTINES, rules::PLAYBOOK_TAG},
+    recall::{MAX_ROUTINES, rules::PLAYBOOK_TRACK},
     scope::{Host, Place},
     scripts::{
         SCRIPT_TOOL,
@@ -73,7 +73,7 @@ pub(super) fn operation(checker: &Checker<'_>, change: &Change<'_>) -> Result<Op
         task: or_kept(written.text, first.and_then(|old| old.routine.as_ref()).map(|it| &it.description)),
         shape: LessonShape::Routine,
         runs: written.runs.filter(|runs| !runs.is_empty() || change.old.len() > 1),
-        track: Some(PLAYBOOK_TAG),
+        track: Some(PLAYBOOK_TRACK),
         risky: written.risky.unwrap_or_default(),
         judgement: checker.judgement.clone(),
         published: shown.known.iter().filter(|it| it.track.is_some()).flat_map(KnownLesson::published_lines).collect(),

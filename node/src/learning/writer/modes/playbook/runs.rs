@@ -35,7 +35,7 @@ use crate::{
             terms::Frequencies,
         },
     },
-    recall::rules::PLAYBOOK_TAG,
+    recall::rules::PLAYBOOK_TRACK,
     scripts::SCRIPT_TOOL,
 };
 
@@ -57,7 +57,7 @@ const BURST: Burst = Burst { max_gap: Duration::from_secs(2), max_length: Durati
 
 impl RunSelection for Playbook {
     fn track(&self) -> Option<&'static str> {
-        Some(PLAYBOOK_TAG)
+        Some(PLAYBOOK_TRACK)
     }
 
     /// A run with a right answer is a decision, whatever its agent does otherwise.

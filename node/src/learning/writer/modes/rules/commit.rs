@@ -1,6 +1,7 @@
 //! What a rule has beyond any other lesson: its tags, its support, and its links to many runs.
 
 use folklore_protocol::{BankId, Evidence, LessonId, MAX_INJECTED, MAX_TAGS};
+use folklore_store::lesson_class::LessonMark;
 
 use super::{Rules, support};
 use crate::{
@@ -19,7 +20,7 @@ use crate::{
         },
     },
     recall::rules::{
-        CHECK_TAG, CORRECTED_TAG, DISAGREEMENT_TAG, MERGED_TAG, REVISED_IN_DISPUTE_TAG, RULE_TAG, recovered_tag,
+        CORRECTED_TAG, DISAGREEMENT_TAG, MERGED_TAG, PLAYBOOK_TRACK, REVISED_IN_DISPUTE_TAG, recovered_tag,
         relearned_tag, restored_from, reversals_tag,
     },
     scope::Place,
@@ -91,13 +92,15 @@ impl Commits for Rules {
 fn make_rule(committer: &Committer, lesson: &mut ProjectLesson, answer: &Answered, note: &Note) {
     let library = committer.ingest.library();
     lesson.stated.role = Some(Role::of(&lesson.fields.tags).unwrap_or(Role::Fact));
-    let tags = &mut lesson.fields.tags;
-    tags.push(RULE_TAG.into());
+    LessonMark::Rule.mark(&mut lesson.fields);
     let mut replaced = answer.shown.known.iter().filter(|known| note.replaces.contains(&known.id));
-    tags.extend(note.track.or_else(|| replaced.find_map(|known| known.track)).map(String::from));
-    if note.is_check {
-        tags.push(CHECK_TAG.into());
+    if note.track.or_else(|| replaced.find_map(|known| known.track)) == Some(PLAYBOOK_TRACK) {
+        LessonMark::PlaybookPart.mark(&mut lesson.fields);
     }
+    if note.is_check {
+        LessonMark::Check.mark(&mut lesson.fields);
+    }
+    let tags = &mut lesson.fields.tags;
     // The site of a held version verifies the rewrite, as after any merge.
     let is_others = |held: &Replaced| {
         library

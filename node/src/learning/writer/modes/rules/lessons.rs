@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use folklore_fixes::tags::Tags;
-use folklore_store::catalogue::RemoteHits;
+use folklore_store::{catalogue::RemoteHits, lesson_class::Classified};
 
 use super::Rules;
 use crate::{
@@ -13,7 +12,7 @@ use crate::{
         known::{KnownLessons, LessonSelection},
         reflection::{BetterVersion, FormerVersion, KnownLesson, RemovedRule, Replaceable},
     },
-    recall::{Candidate, redacted, results::may_be_persons_word, rules::RULE_TAG},
+    recall::{Candidate, redacted, results::may_be_persons_word},
 };
 
 impl LessonSelection for Rules {
@@ -64,7 +63,7 @@ pub(in crate::learning::writer::modes) fn may_rewrite(
     // A new version is not stopped, so it takes a failure or a revision to write one.
     let stays_stopped = library.stops(candidate) && (source.is_merge() || input.is_sample());
     // The undo of an import can have another site learn only a rule again.
-    let is_irreversible = source.import_stamp_ms.is_some() && !is_own && !lesson.tags.has(RULE_TAG);
+    let is_irreversible = source.import_stamp_ms.is_some() && !is_own && !lesson.class().is_rule();
     let is_protected = may_be_persons_word(lesson, standing) || is_contested || stays_stopped || is_irreversible;
     !is_protected && known.is_open_to_change(bank, &lesson.id())
 }
