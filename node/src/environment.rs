@@ -21,11 +21,11 @@ use folklore_store::redact::{Classes, fires};
 
 use crate::api::{ApiError, ApiResult};
 
-/// Releases up to 0.1.7 give some runs the lessons of every project, but no run an expired lesson. To them, this tag
-/// names a day in the past.
-pub(crate) const HIDING_TAG: &str = "expires:0:outside-its-environment";
-/// The start of every tag that hides a lesson in that way.
-pub(crate) const HIDING_PREFIX: &str = "expires:0:";
+/// Marks every lesson outside production, so that one lookup in the index of tags can leave them all out. Sites of
+/// 0.1.8 look for it too. It has the form of an expiry, which hid such lessons from earlier releases.
+pub(crate) const OUTSIDE_PRODUCTION_TAG: &str = "expires:0:outside-its-environment";
+/// The start of the stored tags that have the form of an expiry, and are none.
+pub(crate) const FALSE_EXPIRY_PREFIX: &str = "expires:0:";
 /// Langfuse calls an unnamed environment `default`.
 const SHARED_NAMES: [&str; 5] = ["production", "prod", "prd", "live", "default"];
 const OPENING: &str = "[env:";
@@ -188,11 +188,11 @@ pub(crate) fn enter_recorded(tags: &mut Vec<String>, environment: &str) -> ApiRe
     }
 }
 
-/// Gives a new lesson the [`HIDING_TAG`] if it is an environment's, and removes that otherwise.
-pub(crate) fn hide_from_old_releases(tags: &mut Vec<String>) {
-    tags.retain(|tag| tag != HIDING_TAG);
+/// Gives a new lesson the [`OUTSIDE_PRODUCTION_TAG`] if it is an environment's, and removes that otherwise.
+pub(crate) fn mark_if_outside_production(tags: &mut Vec<String>) {
+    tags.retain(|tag| tag != OUTSIDE_PRODUCTION_TAG);
     if environment_of(tags).is_some() {
-        tags.push(HIDING_TAG.into());
+        tags.push(OUTSIDE_PRODUCTION_TAG.into());
     }
 }
 

@@ -6,7 +6,7 @@
 //! | `task` | the prompt without its [template](Template), which is what the indexes read |
 //! | `applies_when` | the actions before the answer, one on each line |
 //! | `domain` | the [group](Situation::group) |
-//! | `tags` | the [case marker](crate::lesson_class), the situation's [key](Situation::key) and [hashes](Hidden), the project and the [agent] |
+//! | `tags` | the [marker](CaseKind::mark), the situation's [key](Situation::key) and [hashes](Hidden), the project and the [agent] |
 //!
 //! An author's latest `Taught` claim has the totals of its [grades](Grades), which decide among a situation's answers. A
 //! regrade signs no withdrawal, because the owner's would end the example for every other site, and for good.

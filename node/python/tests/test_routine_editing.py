@@ -53,8 +53,22 @@ def test_a_routine_is_shown_with_its_call_name_its_description_and_its_code(yard
     ]
     assert [it["call_name"] for it in handbook["place"]["sections"]] == [placed.name]
     assert [it["left_out"] for it in handbook["rules"]] == [None, None]
-    # Release 0.1.7 gives no agent a lesson with this tag.
-    assert "expires:0:needs-scripts" in shown
+    assert "expires:" not in shown
+
+
+def test_a_routine_with_the_hiding_tag_of_0_1_8_runs_and_is_not_stored_twice(yard: Yard, tmp_path: Path) -> None:
+    site = yard.site
+    code = COUNT_CODE.replace("count_repairs", "count_orders")
+    tags = [*site.post("show", id=teach(site).id)["lesson"]["tags"], "expires:0:needs-scripts"]
+    file = tmp_path / "lessons.jsonl"
+    file.write_text(json.dumps(fields_of(code) | {"tags": tags}))
+    site.daemon.cli("import", str(file), "--bank", "fleet", "--yes")
+    stored = current(yard, "count_orders")
+    assert outcome(site, stored).endswith("\ncounted 7")
+
+    assert teach(site, code) == stored
+    site.daemon.cli("teach", "--supersedes", stored.id, code.replace("counted", "found"))
+    assert "expires:0:needs-scripts" not in site.post("show", id=current(yard, "count_orders").id)["lesson"]["tags"]
 
 
 def test_an_edit_or_a_correction_stays_code_and_must_load(yard: Yard) -> None:

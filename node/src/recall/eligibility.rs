@@ -34,7 +34,7 @@ use super::{
 use crate::{
     api::OtherBanks,
     banks::shards::Shards,
-    environment::{HIDING_TAG, names_project},
+    environment::{OUTSIDE_PRODUCTION_TAG, names_project},
     privacy::personal,
     scope::{PLACED_TAG, TEAM_TAG},
     workspace::project::ProjectHistory,
@@ -261,11 +261,11 @@ impl<'a> Eligibility<'a> {
     /// Like [`Self::best_tagged`], with `count` for production and again for the audience's own environment. However
     /// many lessons other environments have, those take no place of production's.
     pub(super) fn best_of_environments(&self, tags: &[&str], count: usize) -> Vec<Candidate> {
-        let mut found = self.best_without(tags, Some(HIDING_TAG), count);
+        let mut found = self.best_without(tags, Some(OUTSIDE_PRODUCTION_TAG), count);
         if let Some(project) = self.audience.projects.first().filter(|_| self.audience.environment().is_some()) {
             // Only the tag of a project says which environment a lesson is of.
             found.extend(self.best_without(&[tags, &[project.as_str()]].concat(), None, count));
-            found.extend(self.best_without(&[tags, &[HIDING_TAG]].concat(), None, count));
+            found.extend(self.best_without(&[tags, &[OUTSIDE_PRODUCTION_TAG]].concat(), None, count));
         }
         found
     }

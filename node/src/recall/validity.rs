@@ -11,7 +11,7 @@ use folklore_store::sameness::wording_tag;
 use super::{eligibility::Eligibility, extracted_fix::mistaken_error};
 use crate::{
     api::{SetAsideReason, TimeMs},
-    environment::HIDING_PREFIX,
+    environment::FALSE_EXPIRY_PREFIX,
     workspace::notes,
 };
 
@@ -79,7 +79,7 @@ impl Eligibility<'_> {
     /// The last day of a temporary note, if that is over.
     pub(super) fn expired_on<'l>(&self, lesson: &'l Lesson) -> Option<&'l str> {
         let today = || day(TimeMs(self.library.engine.clock.now().0));
-        let last_days = lesson.tags.iter().filter(|tag| !tag.starts_with(HIDING_PREFIX));
+        let last_days = lesson.tags.iter().filter(|tag| !tag.starts_with(FALSE_EXPIRY_PREFIX));
         last_days.filter_map(|tag| tag.strip_prefix(EXPIRES_PREFIX)).find(|last_day| *last_day < today().as_str())
     }
 

@@ -14,9 +14,8 @@ use crate::{
     privacy::sanitize::routine::{Kind, SUBSTITUTION, Token, tokens},
 };
 
-/// Releases up to 0.1.7 would give a routine's code as text, but give no expired lesson. To them, this tag names a day in
-/// the past.
-const HIDING_TAG: &str = "expires:0:needs-scripts";
+/// Release 0.1.8 gives every routine this tag, to hide it from earlier releases. It now affects only the routine's id.
+const OBSOLETE_TAG: &str = "expires:0:needs-scripts";
 /// The bytes of a lesson's id that a call name has.
 const VERSION_BYTES: usize = 3;
 
@@ -204,12 +203,19 @@ pub(crate) fn is_copy(one: &LessonDraft, other: &LessonDraft) -> bool {
     one.class().is_routine() && other.class().is_routine() && one.title == other.title && one.content == other.content
 }
 
-/// Gives a new lesson the [`HIDING_TAG`] if it is a routine, and removes that otherwise.
-pub(crate) fn hide_from_old_releases(lesson: &mut LessonDraft) {
-    lesson.tags.retain(|tag| tag != HIDING_TAG);
-    if lesson.class().is_routine() {
-        lesson.tags.push(HIDING_TAG.into());
+/// Keeps the [`OBSOLETE_TAG`] out of a new lesson whose author has copied an old one's tags.
+pub(crate) fn drop_obsolete_tag(lesson: &mut LessonDraft) {
+    lesson.tags.retain(|tag| tag != OBSOLETE_TAG);
+}
+
+/// The same routine as release 0.1.8 stores it. `None` for any other lesson, or if it has no room for the tag.
+pub(crate) fn with_obsolete_tag(lesson: &Lesson) -> Option<Lesson> {
+    if !lesson.class().is_routine() {
+        return None;
     }
+    let mut draft = lesson.fields().clone();
+    draft.tags.push(OBSOLETE_TAG.into());
+    Lesson::new(draft).ok()
 }
 
 pub(super) fn code_of(lesson: &Lesson) -> Routine {

@@ -42,7 +42,6 @@ pub(super) fn of_part(part: &Lesson) -> Result<Lesson, String> {
     }
     draft.tags.extend(others.into_iter().chain(errors));
     draft.tags.truncate(MAX_TAGS);
-    routine::hide_from_old_releases(&mut draft);
     let copy = Redactions::default().lesson(draft).map_err(|error| format!("its copy is not valid: {error}"))?;
     if part.class().is_routine() && !routine::is_copy(part, &copy) {
         return Err("its code has the project's name, or something that redaction would change".into());
@@ -51,6 +50,8 @@ pub(super) fn of_part(part: &Lesson) -> Result<Lesson, String> {
 }
 
 /// Whether a tag says when the advice holds, or warns of it. All other tags say where it comes from.
+///
+/// The false expiry of a routine from 0.1.8 passes too, so the copy keeps the id under which it was published.
 fn concerns_advice(tag: &str) -> bool {
     [TRIGGERS, TEMPORARY, SAFETY_TAG].contains(&tag)
         || [ERROR_PREFIX, EXPIRES_PREFIX].iter().any(|prefix| tag.starts_with(prefix))

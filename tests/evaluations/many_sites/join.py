@@ -70,7 +70,7 @@ def _lessons_of(host: str, agent_tags: list[str]) -> Iterator[Json]:
         "title": HOST_ROUTINE,
         "task": f"Reads the orders of {host}.",
         "content": f"function* {HOST_ROUTINE}() {{\n{body}}}",
-        "tags": [*tags, "expires:0:needs-scripts", "routine"],
+        "tags": [*tags, "routine"],
     }
 
 

@@ -54,6 +54,7 @@ mod writer;
 use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonDraft, LessonId};
 use folklore_store::{
     learn::Draft,
+    sameness::text_hash,
     storage::{
         bank::Batch,
         jobs::{JobId, Settings},
@@ -92,6 +93,7 @@ use crate::{
     banks::shards::Shards,
     privacy::sanitize::{Redactions, Supplied, is_automatic},
     recall::retraction,
+    scripts::routine,
 };
 
 const LESSONS_PER_COMMIT: usize = 256;
@@ -186,6 +188,22 @@ impl Ingest {
         self.store.banks().iter().any(|info| info.id == *bank && info.is_public())
     }
 
+    /// The lesson, or the form in which release 0.1.8 has stored the same routine here. That form has another id, so
+    /// teaching the routine again would otherwise duplicate it, or undo its withdrawal or erasure.
+    pub fn as_already_stored(&self, bank: &BankId, lesson: Lesson) -> Lesson {
+        let catalogue = self.catalogue();
+        let is_known = |it: &Lesson| {
+            let shard = Shards::of(&self.store, bank).destination(catalogue, it);
+            catalogue.standing(&it.id(), Some(&shard)).is_some()
+                || self.store.is_forgotten(&it.id())
+                || catalogue.equal_by_hash(&shard, it, &text_hash(it)).is_some()
+        };
+        match routine::with_obsolete_tag(&lesson) {
+            Some(earlier) if is_known(&earlier) && !is_known(&lesson) => earlier,
+            _ => lesson,
+        }
+    }
+
     fn commit_taught(
         &self,
         bank: &BankId,
@@ -194,6 +212,7 @@ impl Ingest {
         redactions: Redactions,
     ) -> Result<api::TeachResponse> {
         let catalogue = self.catalogue();
+        let lesson = self.as_already_stored(bank, lesson);
         let bank = &Shards::of(&self.store, bank).destination(catalogue, &lesson);
         let id = lesson.id();
         let existed = catalogue.teaches(bank, &id) && catalogue.holds(&id);

@@ -495,7 +495,7 @@ impl<'a> Pipeline<'a> {
     ) -> Option<(Lesson, Evidence)> {
         if let Some(environment) = runs.iter().find_map(|run| environment_of(&run.tags)) {
             environment::enter(&mut draft.fields.tags, environment);
-            environment::hide_from_old_releases(&mut draft.fields.tags);
+            environment::mark_if_outside_production(&mut draft.fields.tags);
         }
         if !personal::is_personal(&draft.fields) {
             draft.fields = self.ingest.redaction().for_readers(&self.bank, draft.fields, &draft.evidence);

@@ -22,6 +22,7 @@ use crate::{
     privacy::personal::PERSONAL_TAG,
     recall::{folds_tag, proposals::proposal_tag, rules::is_in_other_playbook, triggers},
     scope::Scope,
+    scripts::routine,
 };
 
 /// The lessons that one lesson can replace by name.
@@ -339,11 +340,12 @@ fn is_copy(lesson: &LessonDraft, original: &LessonDraft) -> bool {
         && lesson.tags.errors().all(|error| original.tags.has(error))
 }
 
-/// Whether `fields` differ from `lesson` in nothing but their history tags and their layout.
+/// Whether `fields` differ from `lesson` in nothing but their history tags, an obsolete tag and their layout.
 fn has_text_of(fields: &LessonDraft, lesson: &Lesson) -> bool {
     let hash = |fields: &LessonDraft| {
         let mut fields = fields.clone();
         fields.tags.retain(|tag| !is_history_tag(tag));
+        routine::drop_obsolete_tag(&mut fields);
         Lesson::new(fields).ok().map(|lesson| text_hash(&lesson))
     };
     hash(fields) == hash(lesson)

@@ -142,7 +142,7 @@ impl Teacher {
         if !ingest.is_public(&bank) {
             inherit_projects(fields, stated.project, &readable);
         }
-        environment::hide_from_old_releases(&mut fields.tags);
+        environment::mark_if_outside_production(&mut fields.tags);
         if !old.is_empty() {
             inherit_role(fields, stated.role, &lessons, &readable);
         }
@@ -152,7 +152,7 @@ impl Teacher {
             persons_routine.apply(fields)?;
             self.check_routine(fields)?;
         }
-        routine::hide_from_old_releases(fields);
+        routine::drop_obsolete_tag(fields);
         // A person's correction of a part of a playbook takes that part's place.
         if !is_personal && !is_automatic(&draft.evidence) && readable.iter().any(|old| old.class().is_playbook_part()) {
             LessonMark::PlaybookPart.mark(fields);

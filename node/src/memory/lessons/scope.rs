@@ -43,7 +43,7 @@ impl Lessons {
         if let Some(name) = self.banks.view.environment.name() {
             environment::enter(tags, name);
         }
-        environment::hide_from_old_releases(tags);
+        environment::mark_if_outside_production(tags);
         if request.decision {
             tags.push(DECISION.into());
         } else if !tags.has(CORRECTION) && (request.project.is_some() || !request.when.is_empty()) {

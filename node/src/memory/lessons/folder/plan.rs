@@ -187,6 +187,7 @@ impl<'a> Planner<'a> {
         let mut redactions = Redactions::default();
         let new = redactions.lesson(successor.draft.fields.clone());
         let new = new.map_err(|error| ApiError::bad_request(error.to_string()))?;
+        let new = rules.lessons.ingest.as_already_stored(&rules.bank.id, new);
         if new.tags.len() + replaced.len() > MAX_TAGS {
             return Err(ApiError::bad_request("its rule has no tag left for a new version: use 'folklore teach'"));
         }

@@ -25,7 +25,7 @@ use crate::privacy::sanitize::{
     shape::Shape,
     span::{Reason, Span, disjoint, is_within},
 };
-use crate::{environment::HIDING_PREFIX, privacy::personal::SCOPE_PREFIX};
+use crate::{environment::FALSE_EXPIRY_PREFIX, privacy::personal::SCOPE_PREFIX};
 
 /// So many words in a row identify a message.
 const MIN_MESSAGE_WORDS: usize = 5;
@@ -89,7 +89,7 @@ impl Supplied {
             is_structural(tag)
                 // These marks are plain words, which a run may also have as values.
                 || matches!(LessonMark::of_tag(tag), Some(LessonMark::PlaybookPart | LessonMark::Routine))
-                || tag.starts_with(HIDING_PREFIX)
+                || tag.starts_with(FALSE_EXPIRY_PREFIX)
                 || all.withhold_from_label(&mut tag.clone(), MAX_TAG_BYTES) == 0
         });
         // The hash of the original fix would let a reader test guesses, and would differ with each user's value.
