@@ -9,7 +9,6 @@ mod load;
 mod lost_rules;
 mod recovery;
 mod review;
-mod revisions;
 mod secrets;
 mod shards;
 mod stores;

@@ -12,8 +12,9 @@ use crate::activity;
 pub(super) const APPROVAL: Capabilities = Capabilities(1 << 11);
 /// The node's write tokens cannot skip approval. It adds no message either.
 pub(super) const BOUND_TOKENS: Capabilities = Capabilities(1 << 12);
-/// The node signs and folds the revisions of rules. It adds no message either.
-pub(crate) const REVISIONS: Capabilities = Capabilities(1 << 13);
+/// The node signs and folds the revisions of rules. It adds no message either. A peer of release 0.1.8 warns of a
+/// member that lacks it.
+pub(super) const REVISIONS: Capabilities = Capabilities(1 << 13);
 /// What every supported release does for a bank's owner. A peer that lacks any of it is outdated.
 const SAFEGUARDS: Capabilities =
     Capabilities(Capabilities::MEMBERSHIP.0 | Capabilities::ERASURE.0 | APPROVAL.0 | BOUND_TOKENS.0);

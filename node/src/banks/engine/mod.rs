@@ -66,7 +66,6 @@ pub use finished_runs::{MAX_READ_TASKS, MIN_KEY_PART_BYTES, TaskNames};
 use handle::Command;
 pub use handle::{EngineHandle, Stopped, published};
 pub(crate) use health::Observations;
-pub(crate) use members::REVISIONS;
 use neighbours::Neighbours;
 pub(crate) use presence::Identity;
 use presence::MembersFiles;
@@ -128,7 +127,9 @@ pub(crate) fn start(parts: Parts, identity: Option<Identity>) -> EngineHandle {
     if threads.is_some() {
         capabilities = capabilities | Capabilities::THREADS;
     }
-    node.set_capabilities(capabilities | Capabilities::SHARDS | members::APPROVAL | members::BOUND_TOKENS | REVISIONS);
+    node.set_capabilities(
+        capabilities | Capabilities::SHARDS | members::APPROVAL | members::BOUND_TOKENS | members::REVISIONS,
+    );
     node.set_peer_limit(parts.network.handle.inbound_limit());
     let task_names = Arc::new(TaskNames::default());
     let adviser = handle::AdviserSlot::default();

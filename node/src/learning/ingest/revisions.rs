@@ -1,6 +1,6 @@
 //! Signs the [revisions](folklore_protocol::rulebook) of rules.
 //!
-//! The claims beside a revision repeat it for the nodes that have no rulebook: query-only members, and release 0.1.7.
+//! The claims beside a revision repeat it for query-only members, which have no rulebook.
 
 use std::collections::BTreeMap;
 

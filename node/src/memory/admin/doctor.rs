@@ -66,9 +66,6 @@ impl Admin {
         checks.extend(self.check_shared_rules()?);
         checks.extend(self.review.check_leftovers()?);
         checks.extend(self.check_lost_rules()?);
-        for bank in self.banks.all() {
-            checks.extend(self.check_revisions(&bank)?);
-        }
         checks.extend(self.review.check_examples());
         checks.extend(self.check_open_runs());
         checks.extend(self.ingest.pooling().check());
