@@ -261,36 +261,6 @@ impl Catalogue {
         self.index.assess(bank, id)
     }
 
-    /// The current lessons that have taken the place of a lesson in a bank, ascending. Several are rivals.
-    pub fn current_versions(&self, bank: &BankId, id: &LessonId) -> Vec<LessonId> {
-        history::read(&self.index, bank, |history, is_current| history.current_versions(id, is_current))
-    }
-
-    /// The other current lessons that correct the same lesson as this one, ascending.
-    pub fn rivals(&self, bank: &BankId, id: &LessonId) -> Vec<LessonId> {
-        history::read(&self.index, bank, |history, is_current| history.rivals(id, is_current))
-    }
-
-    /// Like [`Catalogue::current_versions`], counting the lessons in `remote` as current.
-    pub fn current_versions_among(&self, bank: &BankId, id: &LessonId, remote: &RemoteHits) -> Vec<LessonId> {
-        history::current_versions(&self.index, bank, id, remote)
-    }
-
-    /// Like [`Catalogue::rivals`], counting the lessons in `remote` as current.
-    pub fn rivals_among(&self, bank: &BankId, lesson: &Lesson, remote: &RemoteHits) -> Vec<LessonId> {
-        history::rivals(&self.index, bank, lesson, remote)
-    }
-
-    /// Whether a lesson is replaced although none of its own records shows that.
-    pub fn is_replaced_only_by_tag(&self, bank: &BankId, id: &LessonId) -> bool {
-        history::read(&self.index, bank, |history, _| history.is_replaced_only_by_tag(id))
-    }
-
-    /// A bank's groups of rival corrections.
-    pub fn conflicts(&self, bank: &BankId) -> Vec<Vec<LessonId>> {
-        history::read(&self.index, bank, |history, is_current| history.conflicts(is_current))
-    }
-
     /// The voices whose lessons and votes this node no longer counts in a bank.
     pub fn distrusted(&self, bank: &BankId) -> BTreeSet<Voice> {
         self.index.read().bank_state(bank).map(|state| state.trust.distrusted.clone()).unwrap_or_default()

@@ -2,7 +2,6 @@
 //!
 //! The id of any shard stands for the whole bank, so a run, a token or a hook needs no other kind of id.
 
-use folklore_fixes::tags::{PROPOSES_PREFIX, SUPERSEDES_PREFIX};
 use folklore_protocol::{BankId, Lesson, LessonId};
 use folklore_store::{
     catalogue::Catalogue,
@@ -95,10 +94,7 @@ impl Shards {
         if self.ids.len() == 1 {
             return self.named;
         }
-        let replaced = lesson.tags.iter().filter_map(|tag| {
-            let prefix = tag.strip_prefix(SUPERSEDES_PREFIX).or_else(|| tag.strip_prefix(PROPOSES_PREFIX))?;
-            catalogue.find(prefix).ok()
-        });
+        let replaced = catalogue.named_versions(lesson);
         let known = [lesson.id()].into_iter().chain(replaced).find_map(|id| self.find(catalogue, &id));
         known.unwrap_or_else(|| self.ids[Shard::of_lesson(lesson, self.ids.len()).index() - 1])
     }

@@ -80,7 +80,7 @@ impl Conversion<'_> {
             .rulebook(&self.bank, |it| (it.writers(&version).contains(&me), it.has_requested_end(&version, &me)));
         // A held version that has replaced nothing yet is recorded when it is approved.
         if !is_written
-            && self.ingest.library().unclaimed_proposals(&self.bank, &version).is_empty()
+            && catalogue.unclaimed_proposals(&self.bank, &version).is_empty()
             && let Some(teaching) = own.iter().find(|record| record.claim().body().is_some())
         {
             self.read_teaching(version, teaching)?;
@@ -98,7 +98,7 @@ impl Conversion<'_> {
         let Some(evidence) = evidence_in(teaching) else { return Ok(()) };
         let named = self.named_predecessors(&version)?;
         if let Some(original) = restored_from(evidence) {
-            let rule = library.rule_id(&self.bank, &original);
+            let rule = self.ingest.catalogue().rule_id(&self.bank, &original);
             self.add(teaching, Maker::Person, Change::Restore { rule, version, original });
             for undone in named.into_iter().filter(|id| *id != original) {
                 self.add(teaching, Maker::Person, Change::Undo { version: undone });

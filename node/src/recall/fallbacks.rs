@@ -3,6 +3,9 @@
 //! A replacement that its author holds is only a *proposal*, and retires nothing. Any other replacement retires the
 //! earlier version at every site, but holds differ between sites and change. So each node derives overrides for its
 //! catalogue: an earlier version is a *fallback* while all later ones are held, and a released proposal counts at once.
+//!
+//! The catalogue says which versions there are. Only the choice among them is made here, because it needs this node's
+//! findings of danger and its user's approvals, which are no records.
 
 mod plan;
 
@@ -168,34 +171,6 @@ impl Library {
     /// Whether a lesson is replaced in its bank, and kept only because this node holds the replacement.
     pub fn is_fallback(&self, bank: &BankId, id: &LessonId) -> bool {
         self.catalogue.override_of(bank, id) == Some(VersionOverride::Fallback)
-    }
-
-    /// Whether a lesson is neither replaced nor withdrawn, whatever this node holds.
-    pub fn is_current_by_records(&self, bank: &BankId, id: &LessonId) -> bool {
-        self.catalogue.assess_as_recorded(bank, id).is_some_and(|it| !it.standing.withdrawn)
-    }
-
-    /// The lessons of a bank that a lesson proposes to replace, and the current ones that those propose to replace.
-    /// Those that it has replaced by now are left out.
-    pub fn unclaimed_proposals(&self, bank: &BankId, id: &LessonId) -> BTreeSet<LessonId> {
-        let catalogue = &self.catalogue;
-        let replaced = catalogue.earlier_versions(bank, id);
-        let mut found = BTreeSet::new();
-        let mut pending = vec![*id];
-        while let Some(next) = pending.pop() {
-            let Ok(Some(lesson)) = catalogue.lesson(&next) else { continue };
-            for old in lesson.tags.iter().filter_map(|tag| catalogue.find(tag.strip_prefix(PROPOSES_PREFIX)?).ok()) {
-                let is_open = if next == *id {
-                    catalogue.standing(&old, Some(bank)).is_some()
-                } else {
-                    self.is_current_by_records(bank, &old)
-                };
-                if is_open && old != *id && !replaced.contains(&old) && found.insert(old) {
-                    pending.push(old);
-                }
-            }
-        }
-        found
     }
 }
 

@@ -1,11 +1,11 @@
-//! Finds the earlier and later versions of a lesson, also of one whose text is gone.
+//! Finds the lessons that may have copied a lesson's text, or given it theirs, also if that text is gone.
 //!
-//! A bank's history has only the replacements in force. Erasure needs all that were ever written or proposed, in any
-//! bank, because each of them may have copied the text.
+//! The catalogue cannot answer that, although it answers every other question about versions. Its history has only the
+//! replacements that are in force in one bank. Erasure needs all that were ever claimed or proposed, in any bank, and
+//! also those that were rejected, taken back or never permitted. Nothing here decides which version is current.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use folklore_fixes::tags::{PROPOSES_PREFIX, SUPERSEDES_PREFIX};
 use folklore_protocol::{AuthorId, BankId, Claim, History, LessonId};
 use folklore_store::{
     catalogue::Catalogue,
@@ -143,9 +143,15 @@ impl Versions<'_> {
     }
 
     /// The lessons that claims or its own tags name as replaced by a lesson, also if it is withdrawn.
-    pub fn predecessors(&self, id: &LessonId) -> ApiResult<Vec<LessonId>> {
+    fn predecessors(&self, id: &LessonId) -> ApiResult<Vec<LessonId>> {
         let claimed = self.edges.predecessors.get(id).into_iter().flatten().copied();
-        Ok(claimed.chain(named_in_tags(self.catalogue, id)?).collect())
+        let tagged = self.catalogue.lesson(id)?.map(|lesson| self.catalogue.named_versions(&lesson));
+        Ok(claimed.chain(tagged.unwrap_or_default()).collect())
+    }
+
+    /// The nearest first, in all banks. A withdrawn proposal's tags no longer count in a bank's history, but they do here.
+    pub fn ancestors(&self, id: &LessonId) -> ApiResult<Vec<LessonId>> {
+        walk(id, |_| Ok(false), |new| self.predecessors(new))
     }
 
     /// The lessons that anyone has asked to erase, whether or not the request is in force.
@@ -169,7 +175,7 @@ impl Versions<'_> {
     /// The rewordings, corrections, exceptions and merges that descend from a lesson. One that `is_end` is left out,
     /// with its own descendants.
     pub fn later(&self, id: &LessonId, is_end: impl Fn(&LessonId) -> ApiResult<bool>) -> ApiResult<BTreeSet<LessonId>> {
-        self.walk(id, is_end, |old| Ok(self.with_tagged_successors(old, self.claimed_successors(old))))
+        Ok(self.visible(walk(id, is_end, |old| Ok(self.with_tagged_successors(old, self.claimed_successors(old))))?))
     }
 
     /// Like [`Self::later`], but only by each successor's own tags.
@@ -178,7 +184,7 @@ impl Versions<'_> {
         id: &LessonId,
         is_end: impl Fn(&LessonId) -> ApiResult<bool>,
     ) -> ApiResult<BTreeSet<LessonId>> {
-        self.walk(id, is_end, |old| Ok(self.with_tagged_successors(old, Vec::new())))
+        Ok(self.visible(walk(id, is_end, |old| Ok(self.with_tagged_successors(old, Vec::new())))?))
     }
 
     fn claimed_successors(&self, old: &LessonId) -> Vec<LessonId> {
@@ -201,44 +207,42 @@ impl Versions<'_> {
         id: &LessonId,
         is_end: impl Fn(&LessonId) -> ApiResult<bool>,
     ) -> ApiResult<BTreeSet<LessonId>> {
-        self.walk(id, is_end, |new| self.predecessors(new))
+        Ok(self.visible(walk(id, is_end, |new| self.predecessors(new))?))
     }
 
-    /// Returns only lessons of the banks that the caller may see.
-    fn walk(
-        &self,
-        start: &LessonId,
-        is_end: impl Fn(&LessonId) -> ApiResult<bool>,
-        neighbours: impl Fn(&LessonId) -> ApiResult<Vec<LessonId>>,
-    ) -> ApiResult<BTreeSet<LessonId>> {
-        let mut found = BTreeSet::new();
-        let mut pending = vec![*start];
-        while let Some(id) = pending.pop() {
-            for next in neighbours(&id)? {
-                if next != *start && !found.contains(&next) && !is_end(&next)? {
-                    found.insert(next);
-                    pending.push(next);
-                }
-            }
-        }
+    /// Those of `found` that are in a bank which the caller may see.
+    fn visible(&self, mut found: Vec<LessonId>) -> BTreeSet<LessonId> {
         let Self { view, store, catalogue, .. } = self;
         let shards = view.bank.map(|bank| Shards::of(store, &bank));
         found.retain(|id| {
             let shard = shards.as_ref().map(|shards| shards.holding(catalogue, id));
             catalogue.standing(id, shard.as_ref()).is_some()
         });
-        Ok(found)
+        BTreeSet::from_iter(found)
     }
+}
+
+/// The lessons that `neighbours` leads to from `start`, the nearest first. It stops before each one that `is_end`.
+fn walk(
+    start: &LessonId,
+    is_end: impl Fn(&LessonId) -> ApiResult<bool>,
+    neighbours: impl Fn(&LessonId) -> ApiResult<Vec<LessonId>>,
+) -> ApiResult<Vec<LessonId>> {
+    let mut seen = BTreeSet::from([*start]);
+    let mut found = Vec::new();
+    let mut pending = VecDeque::from([*start]);
+    while let Some(id) = pending.pop_front() {
+        for next in neighbours(&id)? {
+            if seen.insert(next) && !is_end(&next)? {
+                found.push(next);
+                pending.push_back(next);
+            }
+        }
+    }
+    Ok(found)
 }
 
 /// The tags with which a lesson names `old` as an earlier version.
 fn successor_tags(old: &LessonId) -> [String; 3] {
     [History::tag(old), proposal_tag(old), exception_tag(old)]
-}
-
-fn named_in_tags(catalogue: &Catalogue, id: &LessonId) -> ApiResult<Vec<LessonId>> {
-    let Some(lesson) = catalogue.lesson(id)? else { return Ok(Vec::new()) };
-    let named =
-        lesson.tags.iter().filter_map(|tag| tag.strip_prefix(SUPERSEDES_PREFIX).or(tag.strip_prefix(PROPOSES_PREFIX)));
-    Ok(named.filter_map(|prefix| catalogue.find(prefix).ok()).collect())
 }

@@ -113,7 +113,7 @@ impl Versions<'_> {
         reason: String,
     ) -> ApiResult<Removal> {
         let catalogue = &library.catalogue;
-        let ancestors = self.ancestors(lesson)?;
+        let ancestors = self.ancestors(&lesson)?;
         let descendants = catalogue.later_versions(&bank, &lesson);
         let is_proposal = library.is_proposed(&bank, &lesson);
         let is_elsewhere = |current: &LessonId| *current != lesson && !descendants.contains(current);
@@ -138,18 +138,6 @@ impl Versions<'_> {
         });
         let ancestors = BTreeSet::from_iter(ancestors);
         Ok(Removal { bank, lesson, at_ms, reason, ended, kept_since_ms, ancestors, is_erased })
-    }
-
-    /// The nearest first. A withdrawn proposal's tags no longer count in the bank's history, but they do here.
-    fn ancestors(&self, lesson: LessonId) -> ApiResult<Vec<LessonId>> {
-        let mut versions = vec![lesson];
-        let mut seen = BTreeSet::from([lesson]);
-        let mut position = 0;
-        while let Some(new) = versions.get(position).copied() {
-            versions.extend(self.predecessors(&new)?.into_iter().filter(|old| seen.insert(*old)));
-            position += 1;
-        }
-        Ok(versions.split_off(1))
     }
 }
 

@@ -45,24 +45,9 @@ impl Library {
             || self.catalogue.lesson(id).ok().flatten().is_some_and(|lesson| lesson.class().is_rule())
     }
 
-    /// The rule that a lesson belongs to. Before revisions, that is its first version along the least predecessors.
-    pub fn rule_id(&self, bank: &BankId, id: &LessonId) -> RuleId {
-        let mut visited = BTreeSet::new();
-        let mut version = *id;
-        loop {
-            if let Some(rule) = self.catalogue.rulebook(bank, |rulebook| rulebook.rule(&version)) {
-                return rule;
-            }
-            match self.catalogue.predecessors(bank, &version).pop_first() {
-                Some(earlier) if visited.insert(version) => version = earlier,
-                _ => return RuleId(version),
-            }
-        }
-    }
-
     /// The change that makes `version` a new rule, or the next version of its first parent's.
     pub fn writing(&self, bank: &BankId, version: LessonId, parents: Vec<LessonId>) -> Change {
-        let rule = parents.first().map_or(RuleId(version), |first| self.rule_id(bank, first));
+        let rule = parents.first().map_or(RuleId(version), |first| self.catalogue.rule_id(bank, first));
         Change::Write { rule, version, parents, follows: Vec::new() }
     }
 

@@ -7,6 +7,7 @@
 //!   write and read only this form for another member's lesson.
 //!
 //! For a rule, the [rulebook](crate::rulebook) adds the edges of its revisions, and decides which of the others count.
+//! It cannot replace this graph, because other lessons have no revisions, and a query-only member gets none.
 //!
 //! A lesson with an edge is replaced. Current lessons with a common ancestor are *rivals*, until one lesson replaces
 //! them all. All of this follows from the set of records, and none of it from their order or from who is asking.

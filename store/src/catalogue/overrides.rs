@@ -9,7 +9,6 @@ use folklore_protocol::{Assessment, BankId, Basis, Disclosure, LessonId, State, 
 use super::{
     Catalogue, VersionOverride,
     entries::{LessonEntry, View},
-    history,
     state::Inner,
 };
 use crate::storage::bank::Store;
@@ -41,19 +40,6 @@ impl Catalogue {
         let inner = self.index.read();
         let (assessment, complete) = inner.assess_as_recorded(&self.index.store, inner.number(bank)?, id);
         if complete { assessment } else { None }
-    }
-
-    /// The lessons that this one has replaced, directly or through others. The nearest come first.
-    pub fn earlier_versions(&self, bank: &BankId, id: &LessonId) -> Vec<LessonId> {
-        let inner = self.index.read();
-        let Some((number, state)) = inner.number(bank).zip(inner.bank_state(bank)) else { return Vec::new() };
-        let ancestors = state.trust.history.ancestors(id).into_iter();
-        ancestors.filter_map(|prefix| inner.lessons_with_prefix(number, prefix).next()).collect()
-    }
-
-    /// The lessons that have replaced this one, directly or through others, in any state.
-    pub fn later_versions(&self, bank: &BankId, id: &LessonId) -> Vec<LessonId> {
-        history::read(&self.index, bank, |history, _| history.current_versions(id, |_| true))
     }
 }
 

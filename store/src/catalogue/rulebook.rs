@@ -21,12 +21,6 @@ impl Catalogue {
     pub fn rule_status(&self, bank: &BankId, id: &LessonId) -> Option<Status> {
         self.rulebook(bank, |rulebook| rulebook.status(id))
     }
-
-    /// The lessons that a claim, a tag or a revision names as replaced by this one.
-    pub fn predecessors(&self, bank: &BankId, id: &LessonId) -> BTreeSet<LessonId> {
-        let inner = self.index.read();
-        inner.number(bank).map(|number| inner.predecessors(number, id).collect()).unwrap_or_default()
-    }
 }
 
 impl Inner {
@@ -62,10 +56,5 @@ impl Inner {
             let bank = state.info.id;
             self.refresh(store, &bank, BTreeSet::new());
         }
-    }
-
-    fn predecessors(&self, number: u16, id: &LessonId) -> impl Iterator<Item = LessonId> {
-        let prefixes = self.bank_states[usize::from(number)].trust.history.predecessors(id).into_iter();
-        prefixes.filter_map(move |prefix| self.lessons_with_prefix(number, prefix).next())
     }
 }

@@ -181,9 +181,9 @@ impl WriteTokens<'_> {
     }
 
     fn repeats_current_lesson(&self, bank: &BankId, claim: &Claim) -> bool {
-        claim
-            .body()
-            .is_some_and(|id| self.ingest.library.is_current_by_records(bank, &id) && self.ingest.catalogue.holds(&id))
+        claim.body().is_some_and(|id| {
+            self.ingest.catalogue.is_current_by_records(bank, &id) && self.ingest.catalogue.holds(&id)
+        })
     }
 
     /// A warning if an earlier release has turned a bank's approval on, so that write tokens still skip it.

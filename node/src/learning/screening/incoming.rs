@@ -239,7 +239,7 @@ impl Incoming {
             // A routine that waits for a curator is judged now, so that agents get it as soon as it is approved.
             let is_proposed_code = self.subject == Subject::Routines
                 && !bank.is_public()
-                && ingest.library().is_current_by_records(&bank.id, &id);
+                && ingest.catalogue().is_current_by_records(&bank.id, &id);
             if is_injectable || is_proposed_code {
                 banks.push(bank.id);
             }

@@ -2,7 +2,7 @@
 //!
 //! This is where the [`History`] of a bank is written. The new lesson is stored first, so an interruption loses neither.
 
-use folklore_fixes::tags::{FACT, FOLDS_PREFIX, PROPOSES_PREFIX, SUPERSEDES_PREFIX, Tags};
+use folklore_fixes::tags::{FACT, FOLDS_PREFIX, SUPERSEDES_PREFIX, Tags};
 use folklore_protocol::{BankId, Claim, History, Lesson, LessonDraft, LessonId, MAX_TAGS};
 use folklore_store::{
     learn::Draft,
@@ -150,8 +150,7 @@ impl Teacher {
     pub fn replace_proposed(&self, id: &LessonId) -> ApiResult<()> {
         let catalogue = self.0.ingest.catalogue();
         let Some(lesson) = catalogue.lesson(id)? else { return Ok(()) };
-        let proposed = lesson.tags.iter().filter_map(|tag| catalogue.find(tag.strip_prefix(PROPOSES_PREFIX)?).ok());
-        for old in proposed {
+        for old in catalogue.proposed_versions(&lesson) {
             for bank in catalogue.banks().into_iter().map(|bank| bank.id) {
                 if self.is_usable(id, &bank) && catalogue.standing(&old, Some(&bank)).is_some() {
                     self.claim_drafts(&bank, &old)?;
@@ -166,10 +165,10 @@ impl Teacher {
     /// Makes `new`, a lesson of `new_bank`, the successor of `old`, as far as this node may.
     pub(super) fn retire(&self, old: Replaced, new: LessonId, new_bank: &BankId) -> ApiResult<SupersededLesson> {
         let library = self.0.ingest.library();
+        let catalogue = self.0.ingest.catalogue();
         // The lessons that `old` has only proposed to replace would be current beside `new`.
-        let proposed = library.unclaimed_proposals(&old.bank, &old.id);
-        for id in proposed {
-            if id != new && library.has_fallbacks(&old.bank) && library.is_current_by_records(&old.bank, &id) {
+        for id in catalogue.unclaimed_proposals(&old.bank, &old.id) {
+            if id != new && library.has_fallbacks(&old.bank) && catalogue.is_current_by_records(&old.bank, &id) {
                 self.retire_one(Replaced { id, ..old }, new, new_bank)?;
             }
         }

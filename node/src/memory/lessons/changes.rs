@@ -76,7 +76,7 @@ impl Lessons {
         }
         let newest = events.iter().find_map(|event| reader.readable(&event.version.id).transpose()).transpose()?;
         Ok(api::RuleHistory {
-            rule: self.ingest.library().rule_id(&timeline.shard_of(&id), &id).0.to_string(),
+            rule: self.ingest.catalogue().rule_id(&timeline.shard_of(&id), &id).0.to_string(),
             project: newest.map(|lesson| redacted(&project::main_name(&lesson.tags))).unwrap_or_default(),
             changes,
             total: events.len(),

@@ -8,7 +8,6 @@ use std::{
     sync::Arc,
 };
 
-use folklore_fixes::tags::{PROPOSES_PREFIX, SUPERSEDES_PREFIX};
 use folklore_protocol::{BankId, Claim, History, LessonId, Record};
 use folklore_store::{catalogue::Catalogue, storage::bank::Store};
 use parking_lot::Mutex;
@@ -260,10 +259,6 @@ impl<'a> Timeline<'a> {
 
     fn named_in_tags(&self, id: &LessonId) -> Vec<LessonId> {
         let Ok(Some(lesson)) = self.catalogue.lesson(id) else { return Vec::new() };
-        let named = lesson
-            .tags
-            .iter()
-            .filter_map(|tag| tag.strip_prefix(SUPERSEDES_PREFIX).or(tag.strip_prefix(PROPOSES_PREFIX)));
-        named.filter_map(|prefix| self.catalogue.find(prefix).ok()).collect()
+        self.catalogue.named_versions(&lesson)
     }
 }

@@ -192,7 +192,7 @@ pub(super) fn commit(services: &Services, changes: &[Change], decisions: Vec<(Ba
         for copy in &change.copies {
             let (version, original) = (copy.lesson.id(), copy.original.id());
             revised.push(rulebook::Change::Restore {
-                rule: library.rule_id(&change.bank, &original),
+                rule: services.banks.catalogue.rule_id(&change.bank, &original),
                 version,
                 original,
             });

@@ -1,6 +1,6 @@
 //! Lets a playbook's approved line stay approved while the writer changes the lines around it.
 
-use folklore_fixes::tags::{PROPOSES_PREFIX, SUPERSEDES_PREFIX, Tags};
+use folklore_fixes::tags::Tags;
 use folklore_protocol::{History, Lesson, LessonDraft, LessonId};
 use folklore_store::{example::agent::may_be_same, lesson_class::Classified};
 
@@ -33,11 +33,7 @@ impl Approvals {
     /// name its predecessor.
     fn approved_versions(&self, lesson: &Lesson) -> Vec<Lesson> {
         let catalogue = &self.library.catalogue;
-        let prefixes = lesson
-            .tags
-            .iter()
-            .filter_map(|tag| tag.strip_prefix(PROPOSES_PREFIX).or(tag.strip_prefix(SUPERSEDES_PREFIX)));
-        let named = Vec::from_iter(prefixes.filter_map(|prefix| catalogue.find(prefix).ok()));
+        let named = catalogue.named_versions(lesson);
         let is_stored = catalogue.standing(&lesson.id(), None).is_some();
         let mut found = Vec::new();
         for bank in self.library.store.banks() {

@@ -43,7 +43,7 @@ pub(super) struct Planner<'a> {
 impl Planner<'_> {
     pub fn plan(&self) -> Plan {
         let catalogue = &self.library.catalogue;
-        let is_current = |id: &LessonId| self.library.is_current_by_records(&self.bank, id);
+        let is_current = |id: &LessonId| catalogue.is_current_by_records(&self.bank, id);
         let current = Vec::from_iter(self.suspects.iter().copied().filter(is_current));
         let mut plan = Plan::default();
         for id in &current {
@@ -81,7 +81,7 @@ impl Planner<'_> {
         }
         for id in taught.into_iter().filter(|id| freeze.is_proposed(id) && !replaced.contains(id)) {
             let earlier = self.add_fallbacks(&id, plan);
-            if self.library.is_current_by_records(&self.bank, &id) {
+            if catalogue.is_current_by_records(&self.bank, &id) {
                 plan.overrides.insert(id, VersionOverride::Pending);
                 plan.waiting.push(id);
             }
@@ -112,7 +112,7 @@ impl Planner<'_> {
             }
         }
         // A fallback that is a released proposal takes the place of those that it names.
-        let proposed = earlier.iter().flat_map(|fallback| self.library.unclaimed_proposals(&self.bank, fallback));
+        let proposed = earlier.iter().flat_map(|fallback| catalogue.unclaimed_proposals(&self.bank, fallback));
         plan.overrides.extend(proposed.map(|old| (old, VersionOverride::Replaced)));
         earlier
     }
@@ -138,7 +138,7 @@ impl Planner<'_> {
 
     /// The lessons that a proposal has yet to replace, with their fallbacks.
     fn displaced_by(&self, id: &LessonId, overrides: &BTreeMap<LessonId, VersionOverride>) -> Vec<LessonId> {
-        let proposed = self.library.unclaimed_proposals(&self.bank, id);
+        let proposed = self.library.catalogue.unclaimed_proposals(&self.bank, id);
         let earlier = proposed.iter().flat_map(|old| self.library.catalogue.earlier_versions(&self.bank, old));
         let fallbacks = earlier.filter(|old| overrides.get(old) == Some(&VersionOverride::Fallback));
         fallbacks.chain(proposed.iter().copied()).collect()
