@@ -8,6 +8,8 @@ mod peering;
 mod profile;
 mod provision;
 mod results;
+#[cfg(test)]
+mod tests;
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
@@ -182,6 +184,10 @@ impl Node {
             http,
             opening,
         });
+        let teacher = memory.teacher().clone();
+        if let Err(error) = blocking("sign open revisions", move || teacher.finish_open_revisions()).await? {
+            tracing::warn!(%error, "cannot sign the latest changes of rules; they stay in use, and the next start retries");
+        }
         Ok(Self { memory, lock, network, store: watch, catalogue, embedding, induction })
     }
 

@@ -1,4 +1,5 @@
-//! Converts this node's claims about rules into revisions. Release 0.1.7 wrote only the claims.
+//! Converts this node's claims about rules into revisions. Release 0.1.7 wrote only the claims, and so did
+//! 0.1.8 if it died before their revision. It runs once, for the banks that a home has at its first start after that.
 //!
 //! Each site converts what it has signed itself, because no other site can speak for it. A version keeps its id, so it
 //! keeps its results, and sites that convert apart build one graph. Until its author has converted it, a version counts
@@ -9,10 +10,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{
-    BankId, Claim, History, LessonId, Record,
+    BankId, Claim, History, LessonId, Record, canonical,
     rulebook::{Change, Loss, Maker, Revision},
 };
-use folklore_store::lesson_class::LessonMark;
+use folklore_store::{lesson_class::LessonMark, storage::bank::MAX_SETTING_BYTES};
 
 use crate::{
     api::ApiResult,
@@ -28,16 +29,24 @@ use crate::{
 const OVERRULED: &str = "A person overruled one of its runs. The rule is learned again from the other runs.";
 /// Keeps a commit small.
 const MAX_CHANGES: usize = 256;
+/// The setting with the banks that are still to be converted. Without it, all are.
+const PENDING_SETTING: &str = "unconverted-rules";
 
 pub(super) fn convert(ingest: &Ingest) -> ApiResult<()> {
-    for bank in ingest.store().banks().iter().map(|bank| bank.id) {
+    let store = ingest.store();
+    let stored = store.setting(PENDING_SETTING);
+    let stored = stored.and_then(|bytes| canonical::decode::<Vec<BankId>, MAX_SETTING_BYTES>(&bytes).ok());
+    let mut pending = Vec::new();
+    for bank in stored.unwrap_or_else(|| store.banks().iter().map(|bank| bank.id).collect()) {
         if ingest.check_may_write(&bank).is_ok() {
             let mut conversion = Conversion { ingest, bank, decisions: BTreeMap::new() };
             conversion.versions().iter().try_for_each(|id| conversion.read(*id))?;
             conversion.commit()?;
+        } else {
+            pending.push(bank);
         }
     }
-    Ok(())
+    Ok(store.set_setting(PENDING_SETTING, &canonical::encode(&pending))?)
 }
 
 struct Conversion<'a> {

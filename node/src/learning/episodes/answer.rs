@@ -93,15 +93,17 @@ impl Episodes {
         let role = if episode.error.is_none() { Some(Role::Rule) } else { None };
         let stated = Stated { scope: authored.scope, role, ..Stated::default() };
         let lesson = Draft { fields, evidence: self.evidence(&episode, authored.author) };
-        let response = teacher.replace(teacher.successor(episode.bank, lesson, &stated, &replaced)?, |lesson| {
-            let taught = ingest.teach_from(&episode.bank, lesson, self.supplied_in(&episode))?;
-            if let (None, Some(statement)) = (&episode.error, episode.steps.last())
-                && let Ok(id) = taught.merged_into.as_ref().unwrap_or(&taught.id).parse()
-            {
-                teacher.approvals().approve_as_stated(&id, &statement.observation)?;
-            }
-            Ok(taught)
-        })?;
+        let response =
+            teacher.replace(teacher.successor(episode.bank, lesson, &stated, &replaced)?, |lesson, version| {
+                let taught =
+                    ingest.for_version(version).teach_from(&episode.bank, lesson, self.supplied_in(&episode))?;
+                if let (None, Some(statement)) = (&episode.error, episode.steps.last())
+                    && let Ok(id) = taught.merged_into.as_ref().unwrap_or(&taught.id).parse()
+                {
+                    teacher.approvals().approve_as_stated(&id, &statement.observation)?;
+                }
+                Ok(taught)
+            })?;
         let id = response.stored_id().ok_or_else(|| unknown_episode(&episode.id))?;
         teacher.enact_taught(&episode.bank, &id)?;
         if earlier.is_none() {

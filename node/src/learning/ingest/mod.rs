@@ -38,6 +38,7 @@ mod provenance_index;
 mod redaction;
 mod relabel;
 mod results;
+mod revision_journal;
 mod revisions;
 mod runs;
 mod signer;
@@ -54,6 +55,7 @@ mod writer;
 use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonDraft, LessonId};
 use folklore_store::{
     learn::Draft,
+    lesson_class::Classified,
     sameness::text_hash,
     storage::{
         bank::Batch,
@@ -76,6 +78,7 @@ pub(crate) use self::{
     pooling::maintain_pools,
     prepare::Rejected,
     provenance::Provenance,
+    revision_journal::NewVersion,
     sources::{LessonSources, LinkedLesson, Relation},
     transcripts::is_continued,
     waiting::{DIR as WAITING_DIR, DISCARDED_DIR, Doubts, Placement, WaitingBanks, WaitingLesson, WaitingLessons},
@@ -217,8 +220,10 @@ impl Ingest {
         let id = lesson.id();
         let existed = catalogue.teaches(bank, &id) && catalogue.holds(&id);
         let mut pipeline = self.pipeline(*bank);
+        let is_rule = lesson.class().is_rule();
         let kept = pipeline.add_taught(lesson, evidence);
-        let report = pipeline.finish()?;
+        self.revisions().commit_version(bank, kept, is_rule, |entries| pipeline.commit(entries, None))?;
+        let report = pipeline.report;
         Ok(api::TeachResponse {
             id: id.to_string(),
             new: kept == id && !existed,

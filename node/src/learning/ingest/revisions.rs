@@ -2,15 +2,25 @@
 //!
 //! The claims beside a revision repeat it for query-only members, which have no rulebook.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use folklore_protocol::{
     BankId, Claim, Lesson, LessonId,
     rulebook::{Change, Loss, Maker, Revision},
 };
+use folklore_store::storage::{bank::Batch, jobs::Settings};
+use parking_lot::Mutex;
 
-use super::{Ingest, retraction::reason_for, writer::OpenRevisions};
+use super::{
+    Ingest,
+    error::Result,
+    retraction::reason_for,
+    revision_journal::{Entry, NewVersion, OpenRevision, RevisionJournal},
+};
 use crate::api::{ApiError, ApiResult};
+
+/// Keeps an entry of the journal within a setting.
+const CHANGES_PER_ENTRY: usize = 256;
 
 /// Signs the revisions of rules.
 pub(crate) struct Revisions<'a> {
@@ -18,44 +28,149 @@ pub(crate) struct Revisions<'a> {
 }
 
 impl Revisions<'_> {
-    /// Commits a revision and its claims atomically. Within [`Self::in_one`], the claims go ahead.
+    /// Commits a revision and its claims atomically. Within [`Self::in_one`], the claims are committed with the
+    /// journal's entries for it, and without claims the caller must have [announced](Self::announce_version) it.
     pub fn revise(&self, shard: &BankId, revision: Revision, claims: Vec<(Claim, Option<Lesson>)>) -> ApiResult<()> {
-        let Some(open) = self.ingest.open_revisions.as_ref().filter(|_| !revision.changes.is_empty()) else {
+        let Some(open) = self.ingest.open_revision.as_ref().filter(|_| !revision.changes.is_empty()) else {
             let all = Vec::from_iter(claims_of(&revision)?.chain(claims));
             return if all.is_empty() { Ok(()) } else { Ok(self.ingest.claim_together(shard, all)?) };
         };
         if !claims.is_empty() {
-            self.ingest.claim_together(shard, claims)?;
+            let entry = |changes: &[Change]| Entry::Changes {
+                shard: *shard,
+                revision: Revision { changes: changes.to_vec(), ..revision.clone() },
+            };
+            let entries = revision.changes.chunks(CHANGES_PER_ENTRY).map(entry).collect();
+            self.journal(open, entries, |entries| self.commit(shard, claims, &entries))?;
         }
         let Revision { maker, changes, seen, reason } = revision;
         let mut open = open.lock();
-        let whole = open.entry((*shard, maker)).or_insert_with(|| Revision::new(maker, Vec::new()));
+        let whole = open.parts.entry((*shard, maker)).or_insert_with(|| Revision::new(maker, Vec::new()));
         whole.reason = whole.reason.or(reason);
         changes.into_iter().for_each(|change| add_change(whole, change));
         whole.seen.extend(seen);
         Ok(())
     }
 
-    /// Signs all changes that `work` makes through the given handle as one revision, also if it fails midway. If the
-    /// daemon dies before that, its next start converts their claims.
+    /// Signs all changes that `work` makes through the given handle as one revision, also if it fails midway. Until
+    /// then they are in the [journal](super::revision_journal).
     pub fn in_one<T>(&self, work: impl FnOnce(&Ingest) -> ApiResult<T>) -> ApiResult<T> {
-        if self.ingest.open_revisions.is_some() {
+        if self.ingest.open_revision.is_some() {
             return work(self.ingest);
         }
-        let open = OpenRevisions::default();
-        let result = work(&self.ingest.with_open_revisions(open.clone()));
-        for ((shard, _), mut revision) in std::mem::take(&mut *open.lock()) {
+        let open = Arc::<Mutex<OpenRevision>>::default();
+        let handle = self.ingest.for_version(NewVersion { open_revision: Some(open.clone()), parents: Vec::new() });
+        let result = work(&handle);
+        let open = std::mem::take(&mut *open.lock());
+        self.sign(open)?;
+        result
+    }
+
+    /// The last commit frees the entries, because a decision has a revision for each of its shards.
+    fn sign(&self, OpenRevision { mut parts, entries }: OpenRevision) -> ApiResult<()> {
+        let freed = Settings::from_iter(entries.iter().map(|(slot, _)| slot.freed()));
+        if parts.is_empty() {
+            return Ok(freed.iter().try_for_each(|(name, value)| self.ingest.store.set_setting(name, value))?);
+        }
+        while let Some(((shard, _), mut revision)) = parts.pop_first() {
             revision.seen.sort_unstable();
             revision.seen.dedup();
-            self.revise(&shard, revision, Vec::new())?;
+            let settings = if parts.is_empty() { freed.clone() } else { Settings::new() };
+            self.commit(&shard, claims_of(&revision)?.collect(), &settings)?;
         }
-        result
+        Ok(())
+    }
+
+    /// Within [`Self::in_one`], takes over the journal's entries. Call it only while no other revision is open.
+    /// `finish_version` gets a new version's shard, id and parents, and does what follows its teaching.
+    pub fn resume(&self, finish_version: impl Fn(&BankId, LessonId, &[LessonId]) -> ApiResult<()>) -> ApiResult<()> {
+        let Some(open) = &self.ingest.open_revision else { return Ok(()) };
+        let entries = RevisionJournal::read(&self.ingest.store);
+        for (_, entry) in &entries {
+            match entry {
+                Entry::Version { shard, .. } | Entry::Changes { shard, .. }
+                    if self.ingest.check_may_write(shard).is_err() => {}
+                Entry::Version { shard, version, parents } => finish_version(shard, *version, parents)?,
+                Entry::Changes { shard, revision } => {
+                    let mut revision = revision.clone();
+                    // An entry outlasts a signing that the disk has refused, and the daemon then goes on.
+                    revision.changes.retain(|change| !self.has_taught_again(shard, &change.version()));
+                    self.revise(shard, revision, Vec::new())?;
+                }
+            }
+        }
+        open.lock().entries.extend(entries);
+        Ok(())
+    }
+
+    /// Whether this node has taught a lesson since it last withdrew it.
+    fn has_taught_again(&self, shard: &BankId, id: &LessonId) -> bool {
+        let records = self.ingest.catalogue.claims(shard, id).unwrap_or_default();
+        let own = Vec::from_iter(records.iter().filter(|it| it.author() == self.ingest.author()).map(|it| it.claim()));
+        let withdrawal = own.iter().rposition(|claim| matches!(claim, Claim::Withdrawn { .. }));
+        withdrawal.is_some_and(|at| own[at..].iter().any(|claim| claim.body().is_some()))
+    }
+
+    /// What [`Ingest::for_version`] needs to teach a lesson in place of `parents`, as a step of the open revision.
+    pub fn new_version(&self, parents: Vec<LessonId>) -> NewVersion {
+        NewVersion { open_revision: self.ingest.open_revision.clone(), parents }
+    }
+
+    /// Has `commit` store a lesson's teaching with the given settings. Within [`Self::in_one`], those have the
+    /// journal's entry for it, if it is a rule or continues one.
+    pub(super) fn commit_version(
+        &self,
+        shard: &BankId,
+        version: LessonId,
+        is_rule: bool,
+        commit: impl FnOnce(Settings) -> Result<()>,
+    ) -> Result<()> {
+        let Ingest { open_revision, parents, library, .. } = self.ingest;
+        let is_version = |id: &LessonId| library.is_rule_version(&self.ingest.shard_of(shard, id), id);
+        match open_revision {
+            Some(open) if is_rule || parents.iter().chain([&version]).any(is_version) => {
+                self.journal(open, vec![Entry::Version { shard: *shard, version, parents: parents.clone() }], commit)
+            }
+            _ => commit(Settings::new()),
+        }
+    }
+
+    /// Within [`Self::in_one`], journals that a stored version replaces `parents`, unless its teaching has done that.
+    /// Call it before any claim says so.
+    pub fn announce_version(&self, shard: &BankId, version: LessonId, parents: &[LessonId]) -> ApiResult<()> {
+        let Some(open) = &self.ingest.open_revision else { return Ok(()) };
+        let covers = |entry: &Entry| match entry {
+            Entry::Version { shard: its_shard, version: its_version, parents: its_parents } => {
+                its_shard == shard && *its_version == version && parents.iter().all(|id| its_parents.contains(id))
+            }
+            Entry::Changes { .. } => false,
+        };
+        if open.lock().entries.iter().any(|(_, entry)| covers(entry)) {
+            return Ok(());
+        }
+        let entry = Entry::Version { shard: *shard, version, parents: parents.to_vec() };
+        Ok(self.journal(open, vec![entry], |entries| self.ingest.write_settings(shard, &entries))?)
+    }
+
+    fn journal(
+        &self,
+        open: &Mutex<OpenRevision>,
+        entries: Vec<Entry>,
+        commit: impl FnOnce(Settings) -> Result<()>,
+    ) -> Result<()> {
+        let stored = self.ingest.revision_journal.append(&self.ingest.store, entries, commit)?;
+        open.lock().entries.extend(stored);
+        Ok(())
+    }
+
+    fn commit(&self, shard: &BankId, claims: Vec<(Claim, Option<Lesson>)>, settings: &Settings) -> Result<()> {
+        self.ingest.commit(shard, Batch { claims, ..Batch::default() }, settings, None).map(drop)
     }
 
     /// Within [`Self::in_one`], says what each new version follows. `followed` gets its shard and its id.
     pub fn set_followed(&self, followed: impl Fn(&BankId, &LessonId) -> Vec<LessonId>) {
-        let Some(open) = &self.ingest.open_revisions else { return };
-        for ((shard, _), revision) in open.lock().iter_mut() {
+        let Some(open) = &self.ingest.open_revision else { return };
+        for ((shard, _), revision) in open.lock().parts.iter_mut() {
             for change in &mut revision.changes {
                 if let Change::Write { version, follows, .. } = change {
                     *follows = followed(shard, version);

@@ -2,10 +2,7 @@
 
 use std::{collections::BTreeMap, path::Path, sync::Arc};
 
-use folklore_protocol::{
-    Admission, AuthorId, BankId, Claim, Denial, Incoming, Keypair, LessonDraft, LessonId,
-    rulebook::{Maker, Revision},
-};
+use folklore_protocol::{Admission, AuthorId, BankId, Claim, Denial, Incoming, Keypair, LessonDraft, LessonId};
 use folklore_store::{
     catalogue::{Analysis, Catalogue},
     replica::Replica,
@@ -23,6 +20,7 @@ use super::{
     origins::Origins,
     pool_state::Pools,
     provenance_index::ProvenanceIndex,
+    revision_journal::{NewVersion, OpenRevision, RevisionJournal},
     signer,
     streaks::Streaks,
     value_log::ValueLog,
@@ -38,9 +36,6 @@ use crate::{
     recall::Library,
     stats::{metrics::Metrics, usage::Usage},
 };
-
-/// The revisions that are being put together, by their shard and their maker.
-pub(super) type OpenRevisions = Arc<Mutex<BTreeMap<(BankId, Maker), Revision>>>;
 
 /// The handles that a local write needs, and the only holder of the signing key. Cheap to clone.
 #[derive(Clone)]
@@ -72,7 +67,10 @@ pub(crate) struct Ingest {
     /// Whether the local bank is the caller's, so that it can keep what is personal.
     keeps_personal: bool,
     /// Collects the changes of rules instead of signing each by itself.
-    pub(super) open_revisions: Option<OpenRevisions>,
+    pub(super) open_revision: Option<Arc<Mutex<OpenRevision>>>,
+    /// The lessons whose place a lesson takes that this handle teaches.
+    pub(super) parents: Vec<LessonId>,
+    pub(super) revision_journal: Arc<RevisionJournal>,
 }
 
 impl Ingest {
@@ -123,7 +121,9 @@ impl Ingest {
             is_import: false,
             is_write_token: false,
             keeps_personal: true,
-            open_revisions: None,
+            open_revision: None,
+            parents: Vec::new(),
+            revision_journal: Arc::default(),
         }
     }
 
@@ -142,8 +142,9 @@ impl Ingest {
         Self { keeps_personal: false, ..self.clone() }
     }
 
-    pub(super) fn with_open_revisions(&self, open: OpenRevisions) -> Self {
-        Self { open_revisions: Some(open), ..self.clone() }
+    /// A handle for teaching a lesson as a step of a revision.
+    pub fn for_version(&self, NewVersion { open_revision, parents }: NewVersion) -> Self {
+        Self { open_revision, parents, ..self.clone() }
     }
 
     pub fn keeps_personal(&self) -> bool {

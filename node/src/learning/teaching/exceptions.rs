@@ -5,16 +5,19 @@ use folklore_store::{learn::Draft, sameness::Wording};
 use super::{Teacher, successor::Successor};
 use crate::{
     api::{ApiResult, SupersedeResponse, SupersededLesson, TeachResponse},
+    learning::ingest::NewVersion,
     scope::{Scope, exception_tag},
 };
 
 impl Teacher {
     /// Has `commit` store a successor, which replaces the old lessons that its scope covers. The others stay current,
     /// and it becomes an exception to those whose scope it meets. Safe to repeat.
+    ///
+    /// `commit` must teach through a handle [for that version](crate::learning::ingest::Ingest::for_version).
     pub fn replace(
         &self,
         mut successor: Successor,
-        commit: impl FnOnce(Draft) -> ApiResult<TeachResponse>,
+        commit: impl FnOnce(Draft, NewVersion) -> ApiResult<TeachResponse>,
     ) -> ApiResult<SupersedeResponse> {
         let catalogue = self.0.ingest.catalogue();
         let fields = &mut successor.draft.fields;

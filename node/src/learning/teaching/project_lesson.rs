@@ -296,8 +296,9 @@ impl Teacher {
         // Routines share most of their words, which makes none a lookalike of another.
         successor.is_exact |= successor.draft.fields.class().is_routine();
         complete(&mut successor.draft.fields, is_by_model, ingest.now_ms());
-        let response = self.replace(successor, |mut draft| {
+        let response = self.replace(successor, |mut draft, version| {
             self.propose_further(&mut draft.fields, &untagged)?;
+            let ingest = ingest.for_version(version);
             Ok(if is_by_model {
                 ingest.teach_from(&bank, draft, supplied)?
             } else {

@@ -19,6 +19,7 @@ use crate::{
         ApiError, ApiResult, ClosestLesson, SupersedeEffect, SupersedeResponse, SupersededLesson, TeachResponse,
         supersede,
     },
+    learning::ingest::NewVersion,
     privacy::personal::PERSONAL_TAG,
     recall::{folds_tag, proposals::proposal_tag, rules::is_in_other_playbook, triggers},
     scope::Scope,
@@ -48,10 +49,10 @@ impl Teacher {
     pub(super) fn replace_wholly(
         &self,
         mut successor: Successor,
-        commit: impl FnOnce(Draft) -> ApiResult<TeachResponse>,
+        commit: impl FnOnce(Draft, NewVersion) -> ApiResult<TeachResponse>,
     ) -> ApiResult<SupersedeResponse> {
         if successor.old.is_empty() {
-            let response = SupersedeResponse::of(commit(successor.draft)?);
+            let response = SupersedeResponse::of(commit(successor.draft, self.new_version(&successor.bank, &[]))?);
             response.stored_id().map_or(Ok(()), |new| self.record_version(&successor.bank, new, &[]))?;
             return Ok(response);
         }
@@ -86,7 +87,7 @@ impl Teacher {
         }
         let folded = self.add_history_tags(bank, &mut fields, old, &old_texts, &related.lookalikes)?;
 
-        let mut response = SupersedeResponse::of(commit(Draft { fields, evidence })?);
+        let mut response = SupersedeResponse::of(commit(Draft { fields, evidence }, self.new_version(bank, old))?);
         let new = response.stored_id().ok_or_else(|| ApiError::failed("the stored lesson has no valid id"))?;
         self.record_version(bank, new, old)?;
         if !self.is_usable(&new, bank) || self.0.ingest.library().is_proposed(bank, &new) {
@@ -117,7 +118,7 @@ impl Teacher {
         bank: &BankId,
         mut fields: LessonDraft,
         old: &[Replaced],
-        commit: impl FnOnce(LessonDraft) -> ApiResult<TeachResponse>,
+        commit: impl FnOnce(LessonDraft, NewVersion) -> ApiResult<TeachResponse>,
     ) -> ApiResult<LessonId> {
         let mut old_texts = Vec::new();
         for Replaced { id, .. } in old {
@@ -125,29 +126,37 @@ impl Teacher {
         }
         let room = MAX_TAGS.saturating_sub(fields.tags.len()).max(1);
         self.add_history_tags(bank, &mut fields, &old[..old.len().min(room)], &old_texts, &[])?;
-        let new = SupersedeResponse::of(commit(fields)?).stored_id();
-        let new = new.ok_or_else(|| ApiError::failed("the stored lesson has no valid id"))?;
-        self.retire_all(bank, old, new)?;
-        Ok(new)
+        self.in_one_revision(|teacher| {
+            let new = SupersedeResponse::of(commit(fields, teacher.new_version(bank, old))?).stored_id();
+            let new = new.ok_or_else(|| ApiError::failed("the stored lesson has no valid id"))?;
+            teacher.retire_all(bank, old, new)?;
+            Ok(new)
+        })
     }
 
     /// The part of [`Self::replace_exactly`] that follows the commit. Safe to repeat.
     pub fn retire_all(&self, bank: &BankId, old: &[Replaced], new: LessonId) -> ApiResult<()> {
-        self.record_version(bank, new, old)?;
-        if !self.is_usable(&new, bank) {
-            return Ok(());
-        }
-        for replaced in old.iter().filter(|it| it.id != new) {
-            if let Some(lesson) = self.0.ingest.catalogue().lesson(&replaced.id)? {
-                self.claim_tagged_predecessors(bank, &lesson)?;
+        self.in_one_revision(|teacher| {
+            teacher.record_version(bank, new, old)?;
+            if !teacher.is_usable(&new, bank) {
+                return Ok(());
             }
-            self.retire(*replaced, new, bank)?;
-        }
-        Ok(())
+            for replaced in old.iter().filter(|it| it.id != new) {
+                if let Some(lesson) = teacher.0.ingest.catalogue().lesson(&replaced.id)? {
+                    teacher.claim_tagged_predecessors(bank, &lesson)?;
+                }
+                teacher.retire(*replaced, new, bank)?;
+            }
+            Ok(())
+        })
     }
 
     /// Lets a correction that has just been approved or cleared replace the lessons that its author named.
     pub fn replace_proposed(&self, id: &LessonId) -> ApiResult<()> {
+        self.in_one_revision(|teacher| teacher.retire_proposed(id))
+    }
+
+    fn retire_proposed(&self, id: &LessonId) -> ApiResult<()> {
         let catalogue = self.0.ingest.catalogue();
         let Some(lesson) = catalogue.lesson(id)? else { return Ok(()) };
         for old in catalogue.proposed_versions(&lesson) {

@@ -10,6 +10,7 @@ use folklore_protocol::{
 use super::{Inner, Replaced, Teacher};
 use crate::{
     api::ApiResult,
+    learning::ingest::NewVersion,
     privacy::sanitize::is_automatic,
     recall::{decisions::has_decisions, results::may_be_persons_word, revisions::reason_body, rules::evidence_in},
 };
@@ -21,6 +22,28 @@ impl Teacher {
     pub fn in_one_revision<T>(&self, work: impl FnOnce(&Self) -> ApiResult<T>) -> ApiResult<T> {
         let with = |ingest| Self(Arc::new(Inner { ingest, ..Inner::clone(&self.0) }));
         self.0.ingest.revisions().in_one(|ingest| work(&with(ingest.clone())))
+    }
+
+    /// Completes and signs the revisions that were open when the daemon died. Call it before any other write.
+    pub fn finish_open_revisions(&self) -> ApiResult<()> {
+        self.in_one_revision(|teacher| {
+            let ingest = &teacher.0.ingest;
+            ingest.revisions().resume(|shard, version, parents| {
+                let old = Vec::from_iter(parents.iter().map(|id| Replaced { id: *id, bank: *shard }));
+                if ingest.library().is_proposed(shard, &version) {
+                    teacher.record_version(shard, version, &old)
+                } else {
+                    teacher.retire_all(shard, &old, version)
+                }
+            })
+        })
+    }
+
+    /// The place of a lesson for `bank` that is about to be taught in place of `old`.
+    pub(super) fn new_version(&self, bank: &BankId, old: &[Replaced]) -> NewVersion {
+        let ingest = &self.0.ingest;
+        let parents = old.iter().filter(|it| ingest.is_same_bank(bank, &it.bank)).map(|it| it.id);
+        ingest.revisions().new_version(parents.collect())
     }
 
     /// Records that this node has written `version` in place of `old`, if any of them is a rule. Safe to repeat.
@@ -41,6 +64,7 @@ impl Teacher {
         let records = ingest.catalogue().claims(&shard, &version)?;
         let mut own = records.iter().filter(|it| it.author() == ingest.author()).filter_map(evidence_in);
         let Some(evidence) = own.next_back().filter(|_| !is_recorded) else { return Ok(()) };
+        ingest.revisions().announce_version(&shard, version, &parents)?;
         let maker = if is_automatic(evidence) { Maker::Writer } else { Maker::Person };
         let mut revision = Revision::new(maker, vec![library.writing(&shard, version, parents)]);
         if maker == Maker::Person {

@@ -72,7 +72,8 @@ impl Lessons {
     fn apply_folder(&self, bank: &BankInfo, plan: Plan) -> ApiResult<Applied> {
         let mut stored = Vec::new();
         for write in plan.writes {
-            let taught = self.teacher.replace(write.successor, |draft| self.commit_draft(bank, draft))?;
+            let taught =
+                self.teacher.replace(write.successor, |draft, version| self.commit_draft(bank, draft, version))?;
             stored.push(taught.stored_id().ok_or_else(|| ApiError::failed("the stored lesson has no valid id"))?);
         }
         let removals = plan.removals.into_iter().map(|removal| (removal.target, removal.effect));

@@ -106,7 +106,8 @@ impl Lessons {
             if is_current() {
                 let old = [Replaced { id: *id, bank: bank.id }];
                 let successor = self.teacher.successor(bank.id, draft, &Stated::rewording(), &old)?;
-                let taught = self.teacher.replace(successor, |draft| self.commit_draft(bank, draft))?;
+                let taught =
+                    self.teacher.replace(successor, |draft, version| self.commit_draft(bank, draft, version))?;
                 first.get_or_insert((taught, bank.clone()));
             }
             let effect = if is_current() { RemovalEffect::Kept } else { RemovalEffect::Withdrawn };

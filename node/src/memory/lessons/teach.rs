@@ -11,6 +11,7 @@ use crate::{
     conversations::Conversations,
     learning::{
         episodes::{Authored, unknown_episode},
+        ingest::NewVersion,
         teaching::{MAX_REPLACED, ProjectLesson, Replaced, Stated, add_expiry, title},
     },
     privacy::{
@@ -188,7 +189,7 @@ impl Lessons {
         }
         let draft = Draft { fields, evidence: evidence(PERSON, lesson.evidence) };
         let successor = self.teacher.successor(bank.id, draft, stated, &supersedes)?;
-        let response = self.teacher.replace(successor, |draft| self.commit_draft(&bank, draft))?;
+        let response = self.teacher.replace(successor, |draft, version| self.commit_draft(&bank, draft, version))?;
         Ok(destination.explain(self.conclude(SupersedeResponse { ignored_phrases, ..response }, bank)?, named))
     }
 
@@ -273,9 +274,14 @@ impl Lessons {
         Ok(SupersedeResponse { bank: Some(bank.id.to_string()), bank_name: Some(bank.name), warning, ..response })
     }
 
-    pub(super) fn commit_draft(&self, bank: &BankInfo, draft: Draft) -> ApiResult<api::TeachResponse> {
+    pub(super) fn commit_draft(
+        &self,
+        bank: &BankInfo,
+        draft: Draft,
+        version: NewVersion,
+    ) -> ApiResult<api::TeachResponse> {
         self.ingest.check_may_write(&bank.id)?;
-        Ok(self.ingest.teach(&bank.id, draft.fields, draft.evidence)?)
+        Ok(self.ingest.for_version(version).teach(&bank.id, draft.fields, draft.evidence)?)
     }
 
     fn answer_episode(

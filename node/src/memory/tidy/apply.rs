@@ -67,7 +67,9 @@ fn carry_out(pass: &Pass<'_>, change: &Change) -> ApiResult<Option<LessonId>> {
             Ok(None)
         }
         Action::Replace(successor) => {
-            let commit = |fields| Ok(pass.ingest.teach(&bank, fields, successor.evidence.clone())?);
+            let commit = |fields, version| {
+                Ok(pass.ingest.for_version(version).teach(&bank, fields, successor.evidence.clone())?)
+            };
             pass.teacher.replace_exactly(&bank, successor.lesson.fields().clone(), &old, commit).map(Some)
         }
         Action::Complete(None) => Ok(None),
