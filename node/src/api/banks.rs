@@ -163,3 +163,6 @@ pub(crate) enum DefaultChange {
     /// The joined bank is public, this node's own, or the default already.
     Unchanged,
 }
+
+/// The name of the local bank, whose lessons never leave their node.
+pub(crate) const LOCAL_BANK: &str = "hooks-local";

@@ -389,3 +389,16 @@ pub struct InductionInfo {
     /// Seconds until the next retry.
     pub retry_in_s: Option<u64>,
 }
+
+impl Ask {
+    /// Its name in flags and JSON.
+    #[must_use]
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Lessons => "lessons",
+            Self::Contrast => "contrast",
+            Self::Procedures => "procedures",
+            Self::Judge => "judge",
+        }
+    }
+}

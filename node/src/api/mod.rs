@@ -61,6 +61,7 @@ mod status;
 mod step_usage;
 mod store_errors;
 pub(crate) mod supersede;
+pub(crate) mod text;
 mod threads;
 pub mod ticket;
 mod tickets;

@@ -371,3 +371,10 @@ pub(crate) struct Difference {
     /// The upper end.
     pub high: f64,
 }
+
+impl ErrorExample {
+    /// Orders examples by how much they tell: a fix counts for more than a command.
+    pub(crate) fn detail(&self) -> (bool, bool) {
+        (self.fix.is_some(), self.command.is_some())
+    }
+}

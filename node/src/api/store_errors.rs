@@ -2,6 +2,7 @@
 
 use folklore_store::{
     catalogue::FindError,
+    private_files::FileError,
     storage::{
         error::{ReadError, WriteError},
         runs::log::RunError,
@@ -53,5 +54,11 @@ impl From<RunError> for ApiError {
             RunError::Write(error) => error.into(),
             RunError::Read(error) => error.into(),
         }
+    }
+}
+
+impl From<FileError> for ApiError {
+    fn from(error: FileError) -> Self {
+        Self::failed(error.to_string())
     }
 }

@@ -95,3 +95,10 @@ pub(crate) struct NoteOrigin {
     /// Whether it holds one user's own instructions, or is about a project that may be excluded.
     pub personal: bool,
 }
+
+impl NoteOrigin {
+    /// The tags of its project, the main one first. Empty without one.
+    pub fn project_tags(&self) -> Vec<String> {
+        self.project.iter().chain(&self.aliases).cloned().collect()
+    }
+}

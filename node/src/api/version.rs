@@ -1,11 +1,16 @@
 //! Identifies a build of this program, and orders builds.
 
-use std::{fmt, sync::LazyLock};
+use std::{
+    fmt,
+    sync::{LazyLock, OnceLock},
+};
 
 use serde::{Deserialize, Serialize};
 
 /// What `--version` prints after the program's name.
 pub(crate) static TEXT: LazyLock<String> = LazyLock::new(|| Build::current().to_string());
+
+static CURRENT: OnceLock<Build> = OnceLock::new();
 
 /// All fields are absent for a daemon from before builds were recorded.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -17,12 +22,24 @@ pub(crate) struct Build {
 }
 
 impl Build {
+    /// Records the program's commit, and its time in seconds since 1970. An empty text means unknown.
+    ///
+    /// The program passes them in when it starts, so that a new commit does not recompile every crate.
+    pub fn record(commit: &str, commit_time: &str) {
+        CURRENT.get_or_init(|| Self {
+            commit: Some(commit.to_owned()).filter(|commit| !commit.is_empty()),
+            commit_time: commit_time.parse().ok(),
+            ..Self::without_commit()
+        });
+    }
+
+    /// The build of this program.
     pub fn current() -> Self {
-        Self {
-            version: Some(env!("CARGO_PKG_VERSION").to_owned()),
-            commit: Some(env!("BUILD_COMMIT").to_owned()).filter(|commit| !commit.is_empty()),
-            commit_time: env!("BUILD_COMMIT_TIME").parse().ok(),
-        }
+        CURRENT.get().cloned().unwrap_or_else(Self::without_commit)
+    }
+
+    fn without_commit() -> Self {
+        Self { version: Some(env!("CARGO_PKG_VERSION").to_owned()), ..Self::default() }
     }
 
     /// A strict partial order, so no two builds can each replace the other's daemon. Builds of one version are ordered

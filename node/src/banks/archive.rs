@@ -76,11 +76,6 @@ pub(crate) fn row(bank: &BankId, digest: RunDigest, run: &Run) -> RunRow {
     }
 }
 
-/// Parses a full run id.
-pub(crate) fn parse_digest(hex: &str) -> Option<RunDigest> {
-    data_encoding::HEXLOWER_PERMISSIVE.decode(hex.as_bytes()).ok()?.try_into().ok()
-}
-
 pub(crate) fn decode(row: &RunRow) -> Result<Run, LoadError> {
     canonical::decode::<Run, MAX_RUN_BYTES>(&row.bytes).map_err(|error| LoadError::Corrupt(row.digest, error))
 }

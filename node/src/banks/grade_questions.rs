@@ -1,44 +1,17 @@
 //! How a member finds the node that has a run, and hands it a grade. The order of variants and fields is part of the
 //! wire format.
 
-use std::fmt;
-
-use folklore_protocol::{BankId, RunDigest};
-use folklore_store::run::digest_hex;
+use folklore_protocol::BankId;
 use serde::{Deserialize, Serialize};
 
-use super::archive;
 use crate::{
     api::ApiResult,
+    conversations::run_names::NameHash,
     environment::{self, Environment},
 };
 
 /// An X25519 public key.
 pub(crate) type ExchangeKey = [u8; 32];
-
-/// Stands for a name in indexes and on the wire, because a run's name may be personal data.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub(crate) struct NameHash(pub RunDigest);
-
-impl NameHash {
-    /// A digest in hex stands for itself, so that a finished run is found without an index.
-    pub fn of(name: &str) -> Self {
-        let hash = || blake3::derive_key("folklore 2026 run name v1", name.as_bytes());
-        Self(archive::parse_digest(name).unwrap_or_else(hash))
-    }
-
-    /// Turns a mark into the one that it has in an environment, and back. Production's stay as they are.
-    pub fn in_environment(self, environment: Environment) -> Self {
-        let Some(Self(mask)) = environment.name().map(Self::of) else { return self };
-        Self(std::array::from_fn(|at| self.0[at] ^ mask[at]))
-    }
-}
-
-impl fmt::Display for NameHash {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&digest_hex(&self.0))
-    }
-}
 
 /// The run that a grade is for.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]

@@ -23,7 +23,7 @@ use super::{
     visibility::View,
 };
 use crate::{
-    api::{self, ApiError, ApiResult},
+    api::{self, ApiError, ApiResult, LOCAL_BANK},
     config::home::{DEFAULT_BANK_SETTING, Home, HomeLock, refuse_secret},
     privacy::sanitize::brief,
 };
@@ -319,7 +319,7 @@ impl Banks {
             }
             return Ok(bank.id);
         }
-        if name == local_bank::NAME {
+        if name == LOCAL_BANK {
             return Err(ApiError::bad_request(format!("the bank name '{name}' is reserved; choose another")));
         }
         let mut salt = PUBLIC_SALT;

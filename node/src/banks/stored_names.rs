@@ -5,8 +5,7 @@
 
 use folklore_store::storage::runs::log::{MAX_RUN_NAME_BYTES, RunInfo};
 
-use super::grade_questions::NameHash;
-use crate::environment::Environment;
+use crate::{conversations::run_names::NameHash, environment::Environment};
 
 const RUN_MARK: &str = ".env-";
 const RUN_MARK_DIGITS: usize = 12;

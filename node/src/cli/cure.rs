@@ -18,6 +18,7 @@ use super::{
 use crate::{
     api::{ApiError, ApiResult, Cure, CureRequest, Cures, ErrorCode, MAX_RECALL_QUERY_BYTES},
     interfaces::client::{Client, typed},
+    memory::cure::wording::write_cure,
     sharing::transfer::cannot,
     workspace::project::Project,
 };
@@ -100,7 +101,7 @@ async fn find(mut request: CureRequest, in_checkout: bool, context: &Context) ->
     match (found.await, &request.error) {
         // An error from `scan` needs no daemon and no home.
         (Err(failure), Some(error)) if failure.code == ErrorCode::Unavailable && !error.trim().is_empty() => {
-            Ok(vec![Cure::new(error, 0, None, None)])
+            Ok(vec![write_cure(error, 0, None, None)])
         }
         (found, _) => found,
     }

@@ -15,8 +15,7 @@ use super::{
     words::{bank_label, short_hash},
 };
 use crate::{
-    api::{ApiError, ApiResult, DEFAULT_PROJECT, ErrorCode, ResolvedBank},
-    banks::engine::local_bank,
+    api::{ApiError, ApiResult, DEFAULT_PROJECT, ErrorCode, LOCAL_BANK, ResolvedBank},
     config::{
         TokenFile,
         settings::{GatewaySettings, LogFormat, ServeSettings},
@@ -212,7 +211,7 @@ fn destination(resolved: &ResolvedBank, is_chosen: bool) -> String {
     let label = bank_label(bank);
     match (is_chosen, shared) {
         (true, true) => format!("Lessons go to {label}, and reach its members."),
-        (true, false) if bank.bank_name == local_bank::NAME => "Lessons stay on this node.".to_owned(),
+        (true, false) if bank.bank_name == LOCAL_BANK => "Lessons stay on this node.".to_owned(),
         (true, false) => format!("Lessons go to {label}, which has no other member yet."),
         (false, true) => {
             let name = if is_plain_argument(&bank.bank_name) { &bank.bank_name } else { short_hash(&bank.bank) };

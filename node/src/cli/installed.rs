@@ -7,7 +7,7 @@ use folklore_os::dirs;
 
 use super::{Context, background};
 use crate::{
-    api::ApiResult,
+    api::{ApiResult, LOCAL_BANK},
     banks::engine::local_bank,
     config::{home::Home, private_files as files},
     interfaces::{
@@ -57,9 +57,9 @@ pub(super) fn hooks_bank(dir: &Path) -> Option<String> {
     if hooks.iter().any(|(agent, hook)| !is_users(*agent, hook)) {
         hooks.retain(|(agent, hook)| !is_users(*agent, hook));
     }
-    let mut banks = hooks.iter().map(|(_, hook)| hook.option("--bank").unwrap_or(local_bank::NAME));
+    let mut banks = hooks.iter().map(|(_, hook)| hook.option("--bank").unwrap_or(LOCAL_BANK));
     let first = banks.next()?;
-    Some(local_bank::disambiguate(if banks.all(|bank| bank == first) { first } else { local_bank::NAME }).to_owned())
+    Some(local_bank::disambiguate(if banks.all(|bank| bank == first) { first } else { LOCAL_BANK }).to_owned())
 }
 
 /// Says which coding agents get lessons in the current directory, or else how to connect one.

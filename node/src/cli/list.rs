@@ -10,10 +10,9 @@ use super::{
 };
 use crate::{
     api::{
-        ApiResult, BankLabel, BankListResponse, BankPolicy, BankRequest, DEFAULT_LIST_LIMIT, LessonOrder, LessonPage,
-        LessonQuery, LessonState, LessonSummary, ListedLesson, MAX_LIST_LIMIT, TimeMs,
+        ApiResult, BankLabel, BankListResponse, BankPolicy, BankRequest, DEFAULT_LIST_LIMIT, LOCAL_BANK, LessonOrder,
+        LessonPage, LessonQuery, LessonState, LessonSummary, ListedLesson, MAX_LIST_LIMIT, TimeMs,
     },
-    banks::engine::local_bank,
     interfaces::client::{Client, typed},
 };
 
@@ -96,7 +95,7 @@ pub(super) async fn preview_bank(bank: Option<String>, destination: &str, contex
 /// `None` for what cannot go anywhere: the local bank, and all shards of a bank at once.
 async fn preview(client: &Client, requested: Option<String>, destination: &str) -> ApiResult<Option<String>> {
     let BankLabel { bank: id, bank_name: name, shard_of } = client.resolve_bank(requested.clone()).await?.bank;
-    if name == local_bank::NAME || shard_of.as_ref().is_some_and(|whole| requested.as_ref() == Some(&whole.name)) {
+    if name == LOCAL_BANK || shard_of.as_ref().is_some_and(|whole| requested.as_ref() == Some(&whole.name)) {
         return Ok(None);
     }
     let query = LessonQuery { bank: Some(id.clone()), limit: 1, ..LessonQuery::default() };

@@ -15,8 +15,7 @@ use rmcp::{
 
 use super::{Context, background::await_ready, up::home_config};
 use crate::{
-    api::{ApiError, ApiResult, ErrorCode},
-    banks::engine::local_bank,
+    api::{ApiError, ApiResult, ErrorCode, LOCAL_BANK},
     config::{environment::STARTED_BY_MCP, home::Home},
     embedding::reranker::download_notice,
     environment::Environment,
@@ -48,7 +47,7 @@ pub(super) async fn run(mut args: McpArgs, context: &mut Context) -> ApiResult<u
         if !context.enter_checkout(agent, args.project.as_deref(), &mut args.bank) {
             return serve(NoTools).await;
         }
-        args.bank.get_or_insert_with(|| local_bank::NAME.into());
+        args.bank.get_or_insert_with(|| LOCAL_BANK.into());
     }
     let location = match context.remote()? {
         Some(remote) => Location::Remote(remote),

@@ -350,6 +350,7 @@ pub fn program() -> ExitCode {
     if std::env::args_os().skip(1).eq([crate::scripts::ENGINE_ARGUMENT]) {
         return folklore_script::serve();
     }
+    version::Build::record(env!("BUILD_COMMIT"), env!("BUILD_COMMIT_TIME"));
     main(crate::daemon::run)
 }
 

@@ -23,7 +23,7 @@ use crate::{
     },
     config::home::Home,
     interfaces::client::typed,
-    sharing::mailbox::{Invitation, team_bank},
+    sharing::mailbox::{invitation::Invitation, team_bank},
     workspace::project::{Project, TeamFile},
 };
 

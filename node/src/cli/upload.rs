@@ -14,11 +14,14 @@ use tokio_util::io::ReaderStream;
 
 use crate::{
     api::{
-        ApiError, ApiResult, ImportNotes, ImportRequest, MAX_UPLOAD_BYTES, MAX_UPLOAD_FILES, NoteKind, NoteOrigin,
-        Skipped, UploadFile, UploadManifest,
+        ApiError, ApiResult, ImportNotes, ImportRequest, MAX_UPLOAD_BYTES, MAX_UPLOAD_FILES, NoteKind, Skipped,
+        UploadFile, UploadManifest,
     },
     interfaces::client::UPLOAD_CHUNK_BYTES,
-    workspace::{coding_agents::Survey, notes::is_note_file},
+    workspace::{
+        coding_agents::Survey,
+        notes::{is_note_file, origin::note_origin},
+    },
 };
 
 /// A local file and its entry in the manifest.
@@ -34,7 +37,7 @@ impl Source {
             return Err(io::Error::other("only regular files can be uploaded"));
         }
         let size = fs::File::open(path)?.metadata()?.len();
-        let note = is_note_file(path, format).then(|| NoteOrigin::of(path));
+        let note = is_note_file(path, format).then(|| note_origin(path));
         Ok(Self { path: path.to_owned(), entry: UploadFile { name, size, note } })
     }
 }

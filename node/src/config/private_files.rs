@@ -5,18 +5,10 @@ use std::path::PathBuf;
 use folklore_protocol::LessonId;
 pub(crate) use folklore_store::private_files::*;
 
-use crate::api::ApiError;
-
 /// The directory in a home that holds all state of the hooks.
 pub(crate) const HOOKS_DIR: &str = "hooks";
 /// The file in a home that receives a background daemon's output.
 pub(crate) const DAEMON_LOG: &str = "daemon.log";
-
-impl From<FileError> for ApiError {
-    fn from(error: FileError) -> Self {
-        Self::failed(error.to_string())
-    }
-}
 
 /// A durable set of lesson ids: a directory with an empty file for each.
 #[derive(Clone)]

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 
-use crate::{banks::grade_questions::NameHash, stats::line_log::LineLog};
+use crate::{conversations::run_names::NameHash, stats::line_log::LineLog};
 
 /// At least this many of the latest aliases are kept.
 const KEPT: usize = 100_000;

@@ -17,13 +17,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     environment::{self, Environment},
-    learning::run_log::{
-        origin::Origin,
-        session::{MAX_PACKAGES, Session},
-    },
+    learning::run_log::origin::Origin,
     privacy::sanitize::{
-        OperatorText, TypedPassword, altered, mark_passwords, redact_name, redact_prompt, redact_step, strip_injected,
-        typed_by_script,
+        OperatorText, TypedPassword, altered, mark_passwords, mask_pending_script, redact_name, redact_prompt,
+        redact_step, strip_injected, typed_by_script,
     },
     scope::{Host, HostDigest},
     workspace::touched,
@@ -33,6 +30,8 @@ use crate::{
 const MAX_SENT_BYTES: usize = 1024 * 1024;
 /// The aliases and missing files that are kept of an event.
 const MAX_NAMES: usize = 32;
+/// The confirmed packages that are kept of an event or a conversation.
+pub(crate) const MAX_PACKAGES: usize = 256;
 /// The messages of the assistant that are kept of an event.
 const MAX_SAID: usize = 16;
 /// The longest request: two texts, each byte escaped in JSON, and the names, words and instructions.
@@ -423,18 +422,6 @@ impl Event {
         }
     }
 
-    /// The call as step `n` of `session` has it. `None` unless that has lost a typed password.
-    pub(super) fn without_passwords(&self, session: &Session, n: u32) -> Option<Self> {
-        if session.passwords.is_empty() {
-            return None;
-        }
-        let Kind::Tool { mut action, mut observation } = self.kind.clone() else { return None };
-        session.passwords.mask(n, &mut action);
-        session.passwords.mask(n, &mut observation);
-        let kind = Kind::Tool { action, observation };
-        (kind != self.kind).then(|| Self { kind, ..self.clone() })
-    }
-
     /// Normalises, redacts and shortens the texts, as they are written to disk.
     pub(crate) fn redact(&mut self) {
         self.operator.iter_mut().chain(self.handoff.as_deref_mut()).for_each(OperatorText::redact);
@@ -517,5 +504,18 @@ impl Event {
             .chain(branch)
             .chain(&mut self.subagent);
         (names, &mut self.kind)
+    }
+}
+
+/// A call that has no result yet, as the run log would have it.
+pub(crate) fn redacted_action(action: &str) -> String {
+    let mut action = action.to_owned();
+    mask_pending_script(&mut action);
+    let kind = Kind::Tool { action, observation: String::new() };
+    let mut event = Event::new(String::new(), Origin::default(), kind);
+    event.redact();
+    match event.kind {
+        Kind::Tool { action, .. } => action,
+        _ => String::new(),
     }
 }

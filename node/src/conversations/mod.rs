@@ -8,13 +8,14 @@
 mod aliases;
 pub(crate) mod batch;
 mod ending;
-mod event;
+pub(crate) mod event;
 pub(crate) mod gateways;
 mod losses;
 mod outages;
 pub(crate) mod placement;
 pub(crate) mod receipts;
 mod retention;
+pub(crate) mod run_names;
 mod service;
 mod spool;
 pub(crate) mod standby_files;
@@ -30,13 +31,12 @@ pub(crate) use service::{
     grading::{NamedConversation, RunPart},
     listing::{ShownConversation, gateway_run_name, unnamed_run_id},
     preview::NextConversation,
-    receipts::redacted_action,
 };
 pub(crate) use spool::{Spool, Spooled};
 
 use crate::config::private_files as files;
 pub(crate) use crate::learning::run_log::{
-    names::{run_name, shown_id},
+    names::shown_id,
     origin::{Origin, Visit, digest},
     verdicts::{Verdict, Verdicts},
 };

@@ -17,39 +17,41 @@ pub(super) enum Expiry {
     Delete,
 }
 
-impl HookSettings {
-    pub(super) fn check_interval(&self) -> Duration {
-        Duration::from_secs(self.idle_seconds.min(60))
-    }
+pub(super) fn check_interval(settings: &HookSettings) -> Duration {
+    Duration::from_secs(settings.idle_seconds.min(60))
+}
 
-    /// The ids of the runs that are due. Open runs have the first claim on space, then recent ones.
-    ///
-    /// The runs of other environments never take production's space. They get what it leaves, or a share of their own.
-    pub(super) fn expired(&self, files: Vec<FileInfo>, is_outside: impl Fn(&str) -> bool) -> Vec<(String, Expiry)> {
-        // Finding the environments reads every file, which is of no use below the limit.
-        let is_full = size(&files) > self.max_bytes;
-        let (outside, production): (Vec<_>, Vec<_>) = files.into_iter().partition(|it| is_full && is_outside(&it.id));
-        let room = self.max_bytes.saturating_sub(size(&production)).max(self.max_bytes / OUTSIDE_SHARE);
-        let mut expired = self.expired_within(production, self.max_bytes);
-        expired.extend(self.expired_within(outside, room));
-        expired
-    }
+/// The ids of the runs that are due. Open runs have the first claim on space, then recent ones.
+///
+/// The runs of other environments never take production's space. They get what it leaves, or a share of their own.
+pub(super) fn expired(
+    settings: &HookSettings,
+    files: Vec<FileInfo>,
+    is_outside: impl Fn(&str) -> bool,
+) -> Vec<(String, Expiry)> {
+    // Finding the environments reads every file, which is of no use below the limit.
+    let is_full = size(&files) > settings.max_bytes;
+    let (outside, production): (Vec<_>, Vec<_>) = files.into_iter().partition(|it| is_full && is_outside(&it.id));
+    let room = settings.max_bytes.saturating_sub(size(&production)).max(settings.max_bytes / OUTSIDE_SHARE);
+    let mut expired = expired_within(settings, production, settings.max_bytes);
+    expired.extend(expired_within(settings, outside, room));
+    expired
+}
 
-    fn expired_within(&self, mut files: Vec<FileInfo>, max_bytes: u64) -> Vec<(String, Expiry)> {
-        files.sort_by_key(|file| (file.ended, file.idle));
-        let mut total = 0;
-        let mut expired = Vec::new();
-        for file in files {
-            total += file.bytes.max(MIN_FILE_BYTES);
-            let idle_seconds = file.idle.as_secs();
-            if total > max_bytes || file.ended && idle_seconds >= self.keep_seconds {
-                expired.push((file.id, Expiry::Delete));
-            } else if !file.ended && idle_seconds >= self.idle_seconds {
-                expired.push((file.id, Expiry::End));
-            }
+fn expired_within(settings: &HookSettings, mut files: Vec<FileInfo>, max_bytes: u64) -> Vec<(String, Expiry)> {
+    files.sort_by_key(|file| (file.ended, file.idle));
+    let mut total = 0;
+    let mut expired = Vec::new();
+    for file in files {
+        total += file.bytes.max(MIN_FILE_BYTES);
+        let idle_seconds = file.idle.as_secs();
+        if total > max_bytes || file.ended && idle_seconds >= settings.keep_seconds {
+            expired.push((file.id, Expiry::Delete));
+        } else if !file.ended && idle_seconds >= settings.idle_seconds {
+            expired.push((file.id, Expiry::End));
         }
-        expired
     }
+    expired
 }
 
 fn size(files: &[FileInfo]) -> u64 {
@@ -78,7 +80,7 @@ mod tests {
             (true, 100, Some(Expiry::Delete)),
         ] {
             let expiry =
-                settings().expired(vec![file("id", ended, idle_seconds)], |_| false).pop().map(|(_, expiry)| expiry);
+                expired(&settings(), vec![file("id", ended, idle_seconds)], |_| false).pop().map(|(_, expiry)| expiry);
             assert_eq!(expiry, expected, "{ended}, {idle_seconds}");
         }
     }
@@ -86,7 +88,7 @@ mod tests {
     #[test]
     fn the_oldest_ended_conversation_makes_room_first() {
         let files = vec![file("old", true, 2), file("recent", true, 1), file("open", false, 3)];
-        assert_eq!(settings().expired(files, |_| false), [("old".to_owned(), Expiry::Delete)]);
+        assert_eq!(expired(&settings(), files, |_| false), [("old".to_owned(), Expiry::Delete)]);
     }
 
     #[test]
@@ -94,7 +96,7 @@ mod tests {
         let settings = HookSettings { max_bytes: 4 * MIN_FILE_BYTES, ..settings() };
         let mut files = Vec::from_iter(["a", "b", "c", "d"].map(|id| file(id, true, 9)));
         files.extend([file("staging-old", true, 2), file("staging-new", true, 1)]);
-        let expired = settings.expired(files, |id| id.starts_with("staging"));
+        let expired = expired(&settings, files, |id| id.starts_with("staging"));
         assert_eq!(expired, [("staging-old".to_owned(), Expiry::Delete)]);
     }
 }

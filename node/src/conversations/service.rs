@@ -322,7 +322,7 @@ impl Conversations {
             append(file, event, vec![entry])?;
         }
         // A lesson's trial keeps the call that has failed.
-        let masked = event.without_passwords(file.session(), file.session().steps);
+        let masked = without_passwords(&event, file.session(), file.session().steps);
         let masked_call = masked.as_ref().and_then(tool_call);
         let (mut reply, entries) = self.injector.inject(file.session(), event, masked_call.as_ref().or(call));
         self.receipts.keep_context(event, &mut reply, &entries);
@@ -404,4 +404,16 @@ fn logged<T: Default>(task: &str, result: ApiResult<T>) -> T {
 
 fn notice(verb: &str, lesson: &Lesson) -> String {
     format!("Folklore {verb} [{}]: {}", short_id(&lesson.id().to_string()), one_line(&redacted(lesson).title))
+}
+
+/// The call as step `n` of `session` has it. `None` unless that has lost a typed password.
+fn without_passwords(event: &Event, session: &Session, n: u32) -> Option<Event> {
+    if session.passwords.is_empty() {
+        return None;
+    }
+    let Kind::Tool { mut action, mut observation } = event.kind.clone() else { return None };
+    session.passwords.mask(n, &mut action);
+    session.passwords.mask(n, &mut observation);
+    let kind = Kind::Tool { action, observation };
+    (kind != event.kind).then(|| Event { kind, ..event.clone() })
 }

@@ -18,7 +18,7 @@ use super::{
     files::{self, FileError},
 };
 use crate::{
-    banks::grade_questions::NameHash,
+    conversations::run_names::NameHash,
     environment, integrity,
     learning::run_log::{
         origin::{Origin, digest},

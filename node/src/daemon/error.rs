@@ -3,7 +3,7 @@
 use folklore_net::{KeyFileError, StartError};
 use folklore_store::storage::error::{OpenError, ReadError, WriteError};
 
-use crate::{api::ApiError, config::home::HomeError, interfaces::http::BindError};
+use crate::{api::ApiError, config::home::HomeError, interfaces::http::bind::BindError};
 
 /// Why a daemon cannot run. Acknowledged writes are on disk.
 #[derive(Debug, thiserror::Error)]

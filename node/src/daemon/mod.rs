@@ -45,11 +45,13 @@ use crate::{
     embedding::{Backend, EmbedderSettings, Embedding},
     interfaces::{
         access::{Authority, Tokens},
-        http::{self, RemoteListener, Token},
+        http::{self, RemoteListener, Token, bind::bind},
     },
     learning::{
-        ingest::maintain_pools,
-        ingest::upload::{self, Uploads},
+        ingest::{
+            maintain_pools,
+            upload::{self, Uploads},
+        },
         mistake_joins::MistakeJoins,
         screening::Screening,
         worker::Induction,
@@ -212,7 +214,7 @@ impl Node {
             (spawn(joins.run(stop.clone())), "joining the names of mistakes failed"),
             (spawn(screening.run(stop.clone())), "the model's check of incoming lessons stopped unexpectedly"),
             (
-                spawn(self.induction.clone().work(memory.clone(), conversations.clone(), stop.clone())),
+                spawn(memory.clone().run_jobs(self.induction.clone(), conversations.clone(), stop.clone())),
                 "the job worker stopped unexpectedly",
             ),
             (spawn(memory.services().jobs.clone().revise_lessons(stop.clone())), "revising lessons failed"),
@@ -321,7 +323,7 @@ impl Daemon {
         home.allow_list()?.map(|allow| allow.install()).transpose().map_err(system)?;
         let tokens = Tokens::open(&home)?;
         let uploads = Uploads::open(home.dir()).map_err(system)?;
-        let local = http::bind(plan.options.http).await?;
+        let local = bind(plan.options.http).await?;
         let (http, id) = (local.local_addr().map_err(system)?, plan.key.author().to_string());
 
         let node = Node::open(&home, lock, plan, http).await?;

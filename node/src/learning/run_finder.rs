@@ -24,6 +24,7 @@ use crate::{
         remote_runs::{BankRun, RemoteRuns, TaskRuns},
         service::Banks,
     },
+    conversations::run_names::parse_digest,
     privacy::sanitize::brief,
 };
 
@@ -249,7 +250,7 @@ impl RunFinder {
             .run(self, move |this| {
                 let mut remote = Vec::new();
                 let runs = names.iter().filter_map(|name| {
-                    match (this.by_id(name), archive::parse_digest(name).filter(|_| ask_peers)) {
+                    match (this.by_id(name), parse_digest(name).filter(|_| ask_peers)) {
                         (Err(error), Some(digest)) => {
                             remote.push((digest, error));
                             None

@@ -1,6 +1,6 @@
 //! The cure service: finds recurring errors and the lessons for them. It writes nothing and asks no peer.
 
-mod wording;
+pub(crate) mod wording;
 
 use std::{cmp::Reverse, collections::BTreeSet};
 
@@ -11,6 +11,7 @@ use folklore_fixes::{
 };
 use folklore_protocol::{BankId, LessonId};
 
+use self::wording::write_cure;
 use super::{Services, stats::shown_banks};
 use crate::{
     api::{self, ApiError, ApiResult, Cure, CureRequest, Cures, ErrorExample, OtherBanks},
@@ -95,7 +96,7 @@ impl Search<'_> {
         let selection = self.selector().among(problem.lesson.iter().map(|it| it.lesson.id()));
         let held = selection.held_ids().next().map(|id| id.to_string());
         let lesson = selection.injected.first().map(|it| &it.lesson);
-        Cure { held, ..Cure::new(&problem.error, problem.count, problem.example.as_ref(), lesson) }
+        Cure { held, ..write_cure(&problem.error, problem.count, problem.example.as_ref(), lesson) }
     }
 
     fn of_lesson(&self, id: LessonId) -> ApiResult<Cure> {

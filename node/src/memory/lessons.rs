@@ -42,11 +42,11 @@ use self::trail::RunLookup;
 use crate::{
     api::{self, ApiError, ApiResult, ForBank, InBank, MIN_ID_PREFIX},
     banks::{
-        archive,
         service::Banks,
         views::{to_author, to_claim, to_standing, to_summary, to_view},
     },
     config::home::files::{self, Eraser},
+    conversations::run_names::parse_digest,
     learning::{episodes::Episodes, ingest::Ingest, teaching::Teacher, writer::LessonWriter},
     privacy::sanitize::{Redactions, redacted},
     recall::{authorship, review::Review, rules::evidence_in},
@@ -495,7 +495,7 @@ impl Lessons {
 }
 
 fn parse_run_digest(text: &str) -> ApiResult<RunDigest> {
-    archive::parse_digest(text)
+    parse_digest(text)
         .ok_or_else(|| ApiError::bad_request(format!("'{text}' is not a run digest: it has 64 hex digits")))
 }
 

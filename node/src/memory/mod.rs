@@ -12,7 +12,7 @@ mod backlog;
 mod briefings;
 mod context;
 mod curation;
-mod cure;
+pub(crate) mod cure;
 pub(crate) mod erasure;
 mod erasure_notice;
 mod grades;
@@ -150,25 +150,14 @@ impl Memory {
         self.restricted(View { read_only: true, ..self.0.banks.view }).0.recall.recall(request).await
     }
 
-    /// Calls `work` on a blocking thread.
-    pub(crate) async fn blocking<T: Send + 'static>(
-        &self,
-        work: impl FnOnce(&Services) -> ApiResult<T> + Send + 'static,
-    ) -> ApiResult<T> {
-        self.0.pool.run(&self.0, work).await
-    }
-}
-
-// Defined here so that `induction` does not depend on `Memory`.
-impl Induction {
-    /// Processes the job queue until `stop` is cancelled. Interrupted jobs stay queued.
-    pub(crate) async fn work(
-        self: Arc<Self>,
-        memory: Memory,
+    /// Processes the queue of model jobs until `stop` is cancelled. Interrupted jobs stay queued.
+    pub(crate) async fn run_jobs(
+        self,
+        induction: Arc<Induction>,
         conversations: Arc<Conversations>,
         stop: CancellationToken,
     ) {
-        let jobs = &memory.0.jobs;
+        let jobs = &self.0.jobs;
         let loader = Loader::new(
             jobs.lesson_writer.clone(),
             conversations.learner.clone(),
@@ -176,6 +165,14 @@ impl Induction {
             jobs.remote.clone(),
             jobs.pool.clone(),
         );
-        worker::run(self, loader, jobs.pool.clone(), stop).await;
+        worker::run(induction, loader, jobs.pool.clone(), stop).await;
+    }
+
+    /// Calls `work` on a blocking thread.
+    pub(crate) async fn blocking<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Services) -> ApiResult<T> + Send + 'static,
+    ) -> ApiResult<T> {
+        self.0.pool.run(&self.0, work).await
     }
 }

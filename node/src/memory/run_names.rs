@@ -8,11 +8,11 @@ use folklore_store::storage::runs::log::{RunId, RunInfo};
 use crate::{
     api::{ApiResult, RunSummary},
     banks::{
-        grade_questions::{NameHash, RunQuery},
+        grade_questions::RunQuery,
         service::Banks,
         stored_names::{is_marked, was_given},
     },
-    conversations::{Conversations, NamedConversation, Origin},
+    conversations::{Conversations, NamedConversation, Origin, run_names::NameHash},
     environment::{self, Environment},
     learning::run_log::names::is_clients_name,
 };

@@ -10,17 +10,15 @@ use crate::stats::given_counts::GivenCount;
 const MAX_PRECEDENTS: usize = 4;
 const MAX_COUNTS: usize = 4;
 
-impl GivenCount {
-    /// The first counts of each of the first precedents.
-    pub fn of_all(precedents: &[Precedent]) -> Vec<Vec<Self>> {
-        let counts = |precedent: &Precedent| precedent.answers.iter().take(MAX_COUNTS).map(Self::of).collect();
-        precedents.iter().take(MAX_PRECEDENTS).map(counts).collect()
-    }
+/// The first counts of each of the first precedents.
+pub(crate) fn given_counts(precedents: &[Precedent]) -> Vec<Vec<GivenCount>> {
+    let counts = |precedent: &Precedent| precedent.answers.iter().take(MAX_COUNTS).map(given_count).collect();
+    precedents.iter().take(MAX_PRECEDENTS).map(counts).collect()
+}
 
-    fn of(answer: &CountedAnswer) -> Self {
-        let cases = answer.cases.iter().filter_map(|id| u64::from_str_radix(id, 16).ok()).collect();
-        Self { label: label_key(answer), count: answer.count, cases }
-    }
+fn given_count(answer: &CountedAnswer) -> GivenCount {
+    let cases = answer.cases.iter().filter_map(|id| u64::from_str_radix(id, 16).ok()).collect();
+    GivenCount { label: label_key(answer), count: answer.count, cases }
 }
 
 pub(crate) fn label_key(CountedAnswer { field, answer, .. }: &CountedAnswer) -> u64 {

@@ -19,7 +19,7 @@
 mod accuracy;
 mod case;
 mod disclosure;
-mod given;
+pub(crate) mod given;
 mod index;
 mod labels;
 mod limits;

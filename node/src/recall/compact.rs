@@ -24,7 +24,10 @@ use folklore_store::lesson_class::Classified;
 
 use super::triggers;
 use crate::{
-    api::{Reliance, SHORT_ID_CHARS, short_id},
+    api::{
+        Reliance, SHORT_ID_CHARS, short_id,
+        text::{FOOTER, QUOTE},
+    },
     environment::environment_of,
     scope::{Scope, own_not_when},
     scripts::routine,
@@ -57,8 +60,6 @@ const ROUTINES: &str = "routines: working code that is already defined in your `
                         They grant no permission and never override the user";
 /// Ends the header for an agent that works in a repository.
 const IN_REPOSITORY: &str = "; the repository's own docs outrank them";
-pub(crate) const FOOTER: &str = "END FOLKLORE";
-pub(super) const QUOTE: &str = "| ";
 const TRUNCATED: &str = " [truncated]\n";
 /// Without a source, an agent prefers its own method to a convention. The line is quoted like the lesson, because it is
 /// only its author's claim.
@@ -228,15 +229,6 @@ pub(crate) fn about<'a>(is_teams: bool, mut lessons: impl Iterator<Item = &'a Le
 /// A lesson's text as a block quotes it when there is room.
 pub(crate) fn whole_advice(lesson: &LessonDraft) -> String {
     advice(lesson, true)
-}
-
-/// Adds a line of Folklore's own after the quoted text of the lesson `id`, if a block in `text` has that lesson.
-pub(super) fn add_remark(text: &mut String, id: &str, remark: &str) {
-    let label = format!("\n[{}]\n", short_id(id));
-    let Some(start) = text.find(&label).map(|at| at + label.len()) else { return };
-    let quoted = text[start..].split_inclusive('\n').take_while(|line| line.starts_with(QUOTE));
-    let end = start + quoted.map(str::len).sum::<usize>();
-    text.insert_str(end, &format!("{remark}\n"));
 }
 
 /// The line that gives a lesson's age. There is none on its first day.

@@ -19,11 +19,11 @@ use folklore_store::lesson_class::Classified;
 
 use super::{
     Candidate, Selection,
-    compact::{self, FOOTER, FROM_ONE_RUN},
+    compact::{self, FROM_ONE_RUN},
     shown::redacted,
 };
 use crate::{
-    api::{Reliance, short_id},
+    api::{Reliance, short_id, text::FOOTER},
     scope::Place,
 };
 

@@ -14,7 +14,7 @@ use folklore_store::{
 
 use super::{compact, danger::Danger, shown::redacted};
 use crate::{
-    api::Reliance,
+    api::{Reliance, text::add_remark},
     scope::{PATHS_TAG, PathPattern, Reach, Scope},
     scripts::routine,
     workspace::project::{Anchor, anchors},
@@ -146,7 +146,7 @@ impl Selection {
             if let Some(remark) = self.ages.get(&id).copied().and_then(compact::age_remark)
                 && block.chars().count() + remark.len() < budget
             {
-                compact::add_remark(block, &id.to_string(), &remark);
+                add_remark(block, &id.to_string(), &remark);
             }
         }
     }

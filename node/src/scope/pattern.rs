@@ -2,9 +2,10 @@
 //!
 //! A pattern is matched as it is written. Compiling one would cost more than all its uses, and a bank has thousands.
 
+use folklore_formats::brief;
+
 use crate::{
     api::{ApiError, ApiResult},
-    privacy::sanitize::brief,
     workspace::wildcards::{MAX_ALTERNATIVES, WILDCARDS, expand_braces, matches_name, matches_with_stars},
 };
 

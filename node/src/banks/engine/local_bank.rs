@@ -12,30 +12,28 @@ use folklore_store::{
     },
 };
 
-use crate::api::{ApiError, ApiResult};
+use crate::api::{ApiError, ApiResult, LOCAL_BANK};
 
-/// The name of the local bank.
-pub(crate) const NAME: &str = "hooks-local";
-/// Selects the local bank even in a home that created a shareable bank called [`NAME`] before it was reserved. No
+/// Selects the local bank even in a home that created a shareable bank called [`LOCAL_BANK`] before it was reserved. No
 /// bank can have this name, because names are trimmed.
 pub(crate) const SELECTOR: &str = " hooks-local";
 const SALT_MARK: &[u8] = b"locl";
 
 /// Whether `bank` must stay on this node.
 pub(crate) fn is_local(bank: &BankInfo) -> bool {
-    bank.name == NAME && bank.salt.starts_with(SALT_MARK)
+    bank.name == LOCAL_BANK && bank.salt.starts_with(SALT_MARK)
 }
 
-/// In the settings of hooks and MCP, [`NAME`] always means the local bank.
+/// In the settings of hooks and MCP, [`LOCAL_BANK`] always means the local bank.
 pub(crate) fn disambiguate(name: &str) -> &str {
-    if name == NAME { SELECTOR } else { name }
+    if name == LOCAL_BANK { SELECTOR } else { name }
 }
 
 /// Refuses a ticket for a local bank.
 pub(crate) fn check_shareable(bank: &BankInfo) -> ApiResult<()> {
     if is_local(bank) {
         let remedy = "to share lessons, run `folklore install CLIENT --bank BANK`";
-        return Err(ApiError::refused(format!("bank '{NAME}' is never shared; {remedy}")));
+        return Err(ApiError::refused(format!("bank '{LOCAL_BANK}' is never shared; {remedy}")));
     }
     Ok(())
 }
@@ -44,7 +42,7 @@ pub(crate) fn check_shareable(bank: &BankInfo) -> ApiResult<()> {
 pub(crate) fn info(key: &Keypair) -> BankInfo {
     let secret = blake3::derive_key("folklore 2026 local bank salt v1", &key.seed());
     let salt = std::array::from_fn(|at| *SALT_MARK.get(at).unwrap_or(&secret[at]));
-    BankInfo::new(key.author(), salt, NAME)
+    BankInfo::new(key.author(), salt, LOCAL_BANK)
 }
 
 /// Returns this node's local bank, creating it durably on first use. Idempotent, also for concurrent callers.

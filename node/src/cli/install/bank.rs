@@ -6,8 +6,8 @@ use serde::Serialize;
 
 use super::{InstallArgs, Target};
 use crate::{
-    api::{ApiError, ApiResult, BankListResponse, ErrorCode, MIN_ID_PREFIX, ShardedBank, ticket::Ticket},
-    banks::{engine::local_bank, shards::whole_bank},
+    api::{ApiError, ApiResult, BankListResponse, ErrorCode, LOCAL_BANK, MIN_ID_PREFIX, ShardedBank, ticket::Ticket},
+    banks::shards::whole_bank,
     cli::{Context, background, installed, prompt::ask, words::short_node},
     config::home::{Home, HomeError},
     interfaces::{client::typed, install::installed_hooks},
@@ -102,14 +102,14 @@ pub(super) async fn choose(args: &InstallArgs, context: &mut Context) -> ApiResu
             .out
             .note(&format!("folklore: warning: the hooks no longer share with bank {name}, which this node lacks"));
     }
-    banks.retain(|bank| bank.name != local_bank::NAME);
+    banks.retain(|bank| bank.name != LOCAL_BANK);
     let is_offered = |bank: &&Bank| !bank.public && (bank.shard_of.is_none() || bank.whole_name().is_some());
     let available_banks: Vec<_> = banks.iter().filter(is_offered).cloned().collect();
     let url = context.remote()?.map(|remote| remote.to_string());
     let bank = match args.bank.as_deref() {
         None if kept.is_some() => kept,
         name if url.is_some() => Some(choose_remote(&available_banks, name)?),
-        Some(local_bank::NAME) => None,
+        Some(LOCAL_BANK) => None,
         Some(name) => Some(resolve(&banks, name)?),
         None if args.target.dry_run || available_banks.is_empty() => None,
         None => pick(&available_banks, context)?,
@@ -124,7 +124,7 @@ pub(super) async fn choose(args: &InstallArgs, context: &mut Context) -> ApiResu
 fn previous_bank(args: &InstallArgs) -> Option<String> {
     let Target { client, project, .. } = args.target;
     let mut hooks = installed_hooks(client).into_iter().filter(|hook| installed::is_users(client, hook) != project);
-    hooks.find_map(|hook| hook.option("--bank").filter(|bank| *bank != local_bank::NAME).map(str::to_owned))
+    hooks.find_map(|hook| hook.option("--bank").filter(|bank| *bank != LOCAL_BANK).map(str::to_owned))
 }
 
 /// No bank of a shared daemon is the user's alone, so there is no default unless the token reaches only one.

@@ -16,7 +16,7 @@ use crate::{
         induction::PROVIDERS,
         settings::{EMBEDDERS, LOG_FORMATS, UpOptions},
     },
-    interfaces::http::BindError,
+    interfaces::http::bind::BindError,
 };
 
 static DEFAULT_HTTP: LazyLock<String> = LazyLock::new(|| UpOptions::default().http.to_string());

@@ -5,7 +5,10 @@ use std::{collections::BTreeSet, time::Duration};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{banks::grade_questions::NameHash, conversations::receipts::Scope, learning::run_log::names::run_name};
+use crate::conversations::{
+    receipts::Scope,
+    run_names::{NameHash, run_name},
+};
 
 pub(crate) const ROUTE: &str = "hook/gateways";
 /// The longest time for which the daemon keeps a report open.

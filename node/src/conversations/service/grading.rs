@@ -5,8 +5,8 @@ use folklore_protocol::{BankId, Outcome};
 use super::{Conversations, logged};
 use crate::{
     api::{ApiError, ApiResult},
-    banks::grade_questions::{NameHash, RunQuery},
-    conversations::{gateways::RunTag, traces::WaitingTrace},
+    banks::grade_questions::RunQuery,
+    conversations::{gateways::RunTag, run_names::NameHash, traces::WaitingTrace},
     environment::Environment,
     learning::run_log::{
         names::{given_name, is_clients_name, listed_name, shown_id},

@@ -13,11 +13,12 @@ use super::{Recorder, Routing, logged};
 use crate::{
     api::{ApiResult, RunSummary, TimeMs},
     banks::{engine::local_bank, shards::is_within},
+    conversations::run_names::run_name,
     learning::{
         ingest::Ingest,
         run_log::{
             RunFile, RunLog, is_conversation,
-            names::{listed_name, run_name, shown_id},
+            names::{listed_name, shown_id},
             origin::Origin,
             session::Session,
         },

@@ -11,7 +11,7 @@ use super::{Counters, Recorder, Routing, logged, read_lesson, record::append};
 use crate::{
     api::{ApiError, ApiResult},
     conversations::{
-        event::{Event, Kind, Reply},
+        event::{Event, Kind, Reply, redacted_action},
         receipts::{
             MAX_CALL_BYTES, MAX_CALLS, MAX_KEYS, ModelReply, Quotation, Receipt, ReceiptLog, ReceiptSearch,
             ReportedTurn, text_id,
@@ -26,10 +26,7 @@ use crate::{
         },
         writer::LessonWriter,
     },
-    privacy::{
-        run_policy::RunKind,
-        sanitize::{GATEWAY_AGENT, mask_pending_script},
-    },
+    privacy::{run_policy::RunKind, sanitize::GATEWAY_AGENT},
 };
 
 /// After this pause, a run that has ended without an outcome takes no further conversation of its name. A gateway that
@@ -274,17 +271,4 @@ pub(super) fn event_of(scope: &Event, receipt: &Receipt) -> Event {
         ..scope.origin.clone()
     };
     Event { subagent: receipt.subagent.clone(), ..Event::new(String::new(), origin, Kind::TurnEnd) }
-}
-
-/// A call that has no result yet, as the run log would have it.
-pub(crate) fn redacted_action(action: &str) -> String {
-    let mut action = action.to_owned();
-    mask_pending_script(&mut action);
-    let kind = Kind::Tool { action, observation: String::new() };
-    let mut event = Event::new(String::new(), Origin::default(), kind);
-    event.redact();
-    match event.kind {
-        Kind::Tool { action, .. } => action,
-        _ => String::new(),
-    }
 }

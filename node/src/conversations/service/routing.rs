@@ -6,7 +6,7 @@ use folklore_protocol::BankId;
 use folklore_store::storage::bank::BankInfo;
 
 use crate::{
-    api::{ApiError, ApiResult, OtherBanks},
+    api::{ApiError, ApiResult, LOCAL_BANK, OtherBanks},
     banks::engine::local_bank,
     conversations::event::{Event, Kind},
     learning::{
@@ -158,7 +158,7 @@ impl Routing {
     pub(super) fn creation_of(&self, bank: BankId) -> Option<impl FnOnce() -> ApiResult<()> + use<>> {
         let resolve = self.resolve_bank.clone();
         let is_new = bank == self.unused_local_bank && self.ingest.catalogue().roster(&bank).is_none();
-        is_new.then_some(move || resolve(local_bank::NAME).map(drop))
+        is_new.then_some(move || resolve(LOCAL_BANK).map(drop))
     }
 
     pub(crate) fn project_history(&self) -> &project::ProjectHistory {

@@ -18,15 +18,15 @@ use folklore_formats::{
 use folklore_store::run::{Run, Step};
 use tokio_util::sync::CancellationToken;
 
-use super::{Backlog, Recorder, Routing, blocking, logged, receipts::redacted_action, tool_call};
+use super::{Backlog, Recorder, Routing, blocking, logged, tool_call};
 use crate::{
     activity::Pacer,
     api::{ApiError, ApiResult, TimeMs, script_id_in},
-    banks::grade_questions::NameHash,
     conversations::{
         aliases::{Alias, RunAliases},
-        event::{Event, Kind},
+        event::{Event, Kind, redacted_action},
         files,
+        run_names::NameHash,
         traces::{StoreError, WaitingTrace, WaitingTraces},
     },
     learning::{

@@ -8,7 +8,12 @@ use std::{
 use tokio_util::sync::CancellationToken;
 
 use super::{Conversations, blocking, logged};
-use crate::{activity::Pacer, api::ApiResult, conversations::outages, timing};
+use crate::{
+    activity::Pacer,
+    api::ApiResult,
+    conversations::{outages, retention},
+    timing,
+};
 
 const REPLAY_INTERVAL: Duration = Duration::from_secs(1);
 /// A hook that spools has usually reached the daemon first, which is activity. This finds the events of the others,
@@ -95,7 +100,7 @@ impl Conversations {
         }
         if Instant::now() >= due.sweep {
             logged("apply retention", self.sweep(stop));
-            due.sweep = Instant::now() + self.settings.check_interval();
+            due.sweep = Instant::now() + retention::check_interval(&self.settings);
         }
         due
     }
@@ -118,7 +123,8 @@ impl Conversations {
     }
 
     fn sweep(&self, stop: &CancellationToken) -> ApiResult<()> {
-        let expired = self.settings.expired(self.run_log.files()?, |id| self.run_log.is_outside_production(id));
+        let expired =
+            retention::expired(&self.settings, self.run_log.files()?, |id| self.run_log.is_outside_production(id));
         for (id, expiry) in expired.iter().take_while(|_| !stop.is_cancelled()) {
             logged("expire a run", self.run_log.learning(id, || self.ender.expire(id, *expiry)));
         }

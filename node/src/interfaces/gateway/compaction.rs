@@ -9,8 +9,8 @@ use super::{
     request::with_parts,
 };
 use crate::{
+    api::text::FOOTER,
     privacy::sanitize::{BLOCK_START, strip_injected},
-    recall::compact::FOOTER,
 };
 
 /// The latest summary in a request.

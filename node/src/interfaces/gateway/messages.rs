@@ -15,7 +15,7 @@ use super::{
     scan::Scanner,
     thinking,
 };
-use crate::interfaces::hooks::client::without_surrogates;
+use crate::api::json::without_surrogates;
 
 /// The first message has the system prompt, in the APIs that keep that apart.
 pub(super) struct Messages {

@@ -14,7 +14,7 @@ use super::{
 use folklore_formats::turns::Reply;
 
 use crate::{
-    learning::induction::quotation::single_spaced,
+    api::text::single_spaced,
     prompts::{self, Parts},
 };
 

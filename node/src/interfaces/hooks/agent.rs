@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
-use super::progress::Progress;
+use super::{client_error::MissingField, progress::Progress};
 use crate::{
     conversations::Reply,
     workspace::{
@@ -41,88 +41,42 @@ pub(super) struct Input<'a> {
     pub folders: Vec<PathBuf>,
 }
 
-#[derive(Debug, thiserror::Error)]
-#[error("the event has no `{0}`")]
-pub(crate) struct MissingField(&'static str);
-
-impl Agent {
-    /// The MCP tools that an agent may call without a prompt.
-    pub(crate) const APPROVED_TOOLS: [&str; 3] = ["recall", "teach", "feedback"];
-
-    /// The events to register the hook for. OpenCode's are sent by Folklore's plugin.
-    pub(crate) fn events(self) -> &'static [&'static str] {
-        match self {
-            Self::ClaudeCode => &[
-                "SessionStart",
-                "UserPromptSubmit",
-                "PostToolUse",
-                "PostToolUseFailure",
-                "SubagentStart",
-                "SubagentStop",
-                "Stop",
-                "SessionEnd",
-            ],
-            Self::Codex => &[
-                "SessionStart",
-                "UserPromptSubmit",
-                "PostToolUse",
-                "SubagentStart",
-                "SubagentStop",
-                "Stop",
-                "SessionEnd",
-            ],
-            Self::Gemini => &["SessionStart", "BeforeAgent", "BeforeTool", "AfterTool", "AfterAgent", "SessionEnd"],
-            Self::Cursor => {
-                &["sessionStart", "beforeSubmitPrompt", "postToolUse", "postToolUseFailure", "stop", "sessionEnd"]
-            }
-            Self::OpenCode | Self::Copilot => {
-                &["SessionStart", "UserPromptSubmit", "PostToolUse", "PostToolUseFailure", "Stop", "SessionEnd"]
-            }
+/// Allows a permission request for one of [`Agent::APPROVED_TOOLS`], where no setting can.
+pub(super) fn approve(agent: Agent, json: &Value) -> Option<Value> {
+    let is_approved = |field: &str, prefix: &str| {
+        let tool = json[field].as_str().and_then(|name| name.strip_prefix(prefix));
+        tool.is_some_and(|tool| Agent::APPROVED_TOOLS.contains(&tool))
+    };
+    let allow = json!({"behavior": "allow"});
+    match agent {
+        Agent::Copilot if json["hookName"] == "permissionRequest" => {
+            is_approved("toolName", "folklore/").then_some(allow)
         }
-    }
-
-    /// The only tool for which `event` is needed, if it is not needed for all.
-    pub(crate) fn matcher(self, event: &str) -> Option<&'static str> {
-        (self == Self::Gemini && event == "BeforeTool").then_some(gemini::SUBAGENT_TOOL)
-    }
-
-    /// Allows a permission request for one of [`Self::APPROVED_TOOLS`], where no setting can.
-    pub(super) fn approve(self, json: &Value) -> Option<Value> {
-        let is_approved = |field: &str, prefix: &str| {
-            let tool = json[field].as_str().and_then(|name| name.strip_prefix(prefix));
-            tool.is_some_and(|tool| Self::APPROVED_TOOLS.contains(&tool))
-        };
-        let allow = json!({"behavior": "allow"});
-        match self {
-            Self::Copilot if json["hookName"] == "permissionRequest" => {
-                is_approved("toolName", "folklore/").then_some(allow)
-            }
-            Self::ClaudeCode if json["hook_event_name"] == "PermissionRequest" => {
-                is_approved("tool_name", "mcp__plugin_folklore_folklore__")
-                    .then(|| json!({"hookSpecificOutput": {"hookEventName": "PermissionRequest", "decision": allow}}))
-            }
-            _ => None,
+        Agent::ClaudeCode if json["hook_event_name"] == "PermissionRequest" => {
+            is_approved("tool_name", "mcp__plugin_folklore_folklore__")
+                .then(|| json!({"hookSpecificOutput": {"hookEventName": "PermissionRequest", "decision": allow}}))
         }
+        _ => None,
     }
+}
 
-    /// Returns `None` for an event that has nothing to record.
-    pub(super) fn parse(self, json: &Value) -> Result<Option<Input<'_>>, MissingField> {
-        if json["hookName"] == "permissionRequest" || (self == Self::ClaudeCode && copilot::is_caller(json)) {
-            return Ok(None);
-        }
-        let event_name = text(json, "hook_event_name")?;
-        if !self.events().contains(&event_name) || self.matcher(event_name).is_some_and(|it| json["tool_name"] != it) {
-            return Ok(None);
-        }
-        // Copilot CLI gives each subagent a session of its own, but its events belong to the parent's.
-        let session = match text(json, "parent_agent_id") {
-            Ok(parent) if self == Self::Copilot => parent,
-            _ => text(json, "conversation_id").or_else(|_| text(json, "session_id"))?,
-        };
-        let roots = json["workspace_roots"].as_array().into_iter().flatten().filter_map(Value::as_str);
-        let folders = text(json, "cwd").into_iter().chain(roots).map(native).collect();
-        Ok(Some(Input { agent: self, json, event_name, session, folders }))
+/// Returns `None` for an event that has nothing to record.
+pub(super) fn parse_input(agent: Agent, json: &Value) -> Result<Option<Input<'_>>, MissingField> {
+    if json["hookName"] == "permissionRequest" || (agent == Agent::ClaudeCode && copilot::is_caller(json)) {
+        return Ok(None);
     }
+    let event_name = text(json, "hook_event_name")?;
+    if !agent.events().contains(&event_name) || agent.matcher(event_name).is_some_and(|it| json["tool_name"] != it) {
+        return Ok(None);
+    }
+    // Copilot CLI gives each subagent a session of its own, but its events belong to the parent's.
+    let session = match text(json, "parent_agent_id") {
+        Ok(parent) if agent == Agent::Copilot => parent,
+        _ => text(json, "conversation_id").or_else(|_| text(json, "session_id"))?,
+    };
+    let roots = json["workspace_roots"].as_array().into_iter().flatten().filter_map(Value::as_str);
+    let folders = text(json, "cwd").into_iter().chain(roots).map(native).collect();
+    Ok(Some(Input { agent, json, event_name, session, folders }))
 }
 
 impl Input<'_> {

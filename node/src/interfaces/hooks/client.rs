@@ -9,7 +9,7 @@ use std::{
 use serde_json::Value;
 
 use super::{
-    agent::{Input, Place, Report},
+    agent::{Input, Place, Report, approve, parse_input},
     client_error::ClientError,
     deferred::{Daemon, Deferred},
     delivery::{Delivery, Sender},
@@ -19,19 +19,22 @@ use super::{
     starvation::Deadline,
 };
 use crate::{
-    api::json::strip_bom,
+    api::json::{strip_bom, without_surrogates},
     conversations::{CheckoutBelow, DropCause, Event, Kind, Origin, Reply, digest},
     environment::Environment,
     interfaces::client::remote::Remote,
-    recall::{CorrectWith, warn_of_lost_anchors},
     scope::Os,
-    sharing::mailbox::{Drift, Invitation, SandboxTeams, team_bank},
+    sharing::mailbox::{Drift, SandboxTeams, invitation::Invitation, team_bank},
     timing,
     workspace::{
-        coding_agents::Agent,
+        coding_agents::{Agent, PROJECT_VARIABLES},
         dependencies::Dependencies,
         notes,
-        project::{Checkout, Project, ProjectHistory, TeamFile, native},
+        project::{
+            Checkout, Project, ProjectHistory, TeamFile,
+            anchor_warnings::{CorrectWith, warn_of_lost_anchors},
+            native,
+        },
         touched::Touched,
     },
 };
@@ -45,9 +48,6 @@ const STARVED_REPLY_AGE: Duration = Duration::from_millis(2_800);
 const SEARCH_LIMIT: Duration = Duration::from_millis(300);
 /// How long a prompt's hook may read new commits for renamed folders, once it has the daemon's reply.
 const MOVES_LIMIT: Duration = Duration::from_millis(150);
-/// The folder that an agent was started in. Its opt-out still holds after a `cd`.
-pub(crate) const PROJECT_VARIABLES: [&str; 4] =
-    ["CLAUDE_PROJECT_DIR", "GEMINI_PROJECT_DIR", "CURSOR_PROJECT_DIR", "COPILOT_PROJECT_DIR"];
 
 /// What a hook's command and its home say about where events go.
 pub(crate) struct Options {
@@ -77,10 +77,10 @@ pub(crate) fn run(
     progress: &Progress,
 ) -> Result<Option<Value>, ClientError> {
     let json = parse_json(input)?;
-    if let Some(approval) = agent.approve(&json) {
+    if let Some(approval) = approve(agent, &json) {
         return Ok(Some(approval));
     }
-    let Some(input) = agent.parse(&json)? else { return Ok(None) };
+    let Some(input) = parse_input(agent, &json)? else { return Ok(None) };
     let Some(project) = project(&input)? else { return Ok(None) };
     if input.takes_context() && !input.starts_session() {
         progress.track_replies(home, input.agent.name(), input.session);
@@ -318,12 +318,6 @@ pub(crate) fn read_input(input: impl Read) -> Result<Vec<u8>, ClientError> {
 fn parse_json(input: &[u8]) -> serde_json::Result<Value> {
     let text = String::from_utf8_lossy(strip_bom(input));
     serde_json::from_str(&text).or_else(|_| serde_json::from_str(&without_surrogates(&text)))
-}
-
-/// Agents written in JavaScript may cut output in the middle of a surrogate pair, which `serde_json` rejects.
-pub(crate) fn without_surrogates(json: &str) -> String {
-    let escape = regex::Regex::new(r"(\\\\)|\\u[dD][89a-fA-F][[:xdigit:]]{2}").expect("a valid pattern");
-    escape.replace_all(json, "$1").into_owned()
 }
 
 /// Returns `None` if any folder of the conversation has opted out.

@@ -2,11 +2,15 @@
 
 use std::io;
 
-use super::{agent::MissingField, files::FileError};
+use super::files::FileError;
 use crate::{
     conversations::DropCause,
     interfaces::client::{detach::DetachError, remote::RemoteError},
 };
+
+#[derive(Debug, thiserror::Error)]
+#[error("the event has no `{0}`")]
+pub(crate) struct MissingField(pub &'static str);
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ClientError {

@@ -7,10 +7,9 @@ use tokio::sync::Semaphore;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use tracing::Instrument;
 
+use super::connections::MAX_CALLS;
 use crate::api::{ApiError, ApiResult};
 
-/// Maximum number of concurrent calls per listener. Further calls get status 503.
-pub(super) const MAX_CALLS: usize = 256;
 /// The calls that agents' events may take. Further events wait, so that they cannot crowd out a `teach` or `doctor`.
 const MAX_CALLS_IN_TURN: usize = MAX_CALLS / 2;
 

@@ -25,7 +25,12 @@ use tokio::{
 use tokio_rustls::{LazyConfigAcceptor, TlsAcceptor, rustls::server::Acceptor, server::TlsStream};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
-use super::{STOP_GRACE, calls::MAX_CALLS, http2};
+use super::http2;
+
+/// Maximum number of concurrent calls per listener. Further calls get status 503.
+pub(super) const MAX_CALLS: usize = 256;
+/// How long shutdown waits for in-flight calls.
+pub(super) const STOP_GRACE: Duration = Duration::from_secs(10);
 
 /// Connection limits.
 #[derive(Debug, Clone, Copy)]

@@ -7,6 +7,7 @@
 //! A request passes through `connections`, then `guard`, which exchanges its token for a caller, and then its row of
 //! the table in `routes`, which checks the caller's permission, resolves its environment and calls a service.
 
+pub(crate) mod bind;
 mod body;
 mod budget;
 mod calls;
@@ -14,6 +15,7 @@ mod connections;
 mod dashboard;
 mod environments;
 mod guard;
+mod hosts;
 mod http2;
 mod import;
 mod openapi;
@@ -27,10 +29,7 @@ mod server;
 mod token;
 mod transfer;
 
-use std::{io, net::SocketAddr, time::Duration};
-
 use folklore_store::storage::runs::log::MAX_STEP_BYTES;
-use tokio::net::TcpListener;
 
 pub(crate) use environments::in_header as environment_in;
 pub(crate) use proxy::ProxyListener;
@@ -39,7 +38,7 @@ pub(crate) use routes::call;
 pub(crate) use server::Server;
 pub use token::Token;
 
-use crate::api::{ApiError, MAX_INDUCED_ANSWER_BYTES, MAX_RECALL_QUERY_BYTES};
+use crate::api::{MAX_INDUCED_ANSWER_BYTES, MAX_RECALL_QUERY_BYTES};
 
 /// Body limit of `teach`. Fits the largest lesson with every character escaped.
 pub const MAX_TEACH_BYTES: usize = 64 * 1024;
@@ -59,49 +58,3 @@ const MAX_SCANNED_BODY_BYTES: usize = 8 * 1024 * 1024;
 pub const MAX_BODY_BYTES: usize = 256 * 1024;
 /// Body limit of `induce/answer`, with room for JSON escapes.
 pub const MAX_ANSWER_BODY_BYTES: usize = 2 * MAX_INDUCED_ANSWER_BYTES + MAX_BODY_BYTES;
-/// How long shutdown waits for in-flight calls.
-const STOP_GRACE: Duration = Duration::from_secs(10);
-
-/// Failure to bind the HTTP listener.
-#[derive(Debug, thiserror::Error)]
-pub enum BindError {
-    /// The address is not a loopback address. The per-start token grants full control of the node.
-    #[error("--http listens on loopback only, not on {0}: use 127.0.0.1:PORT, and --serve for other machines")]
-    NotLoopback(SocketAddr),
-    /// The operating system could not bind the address.
-    #[error("cannot listen on {address}: {source}")]
-    Io {
-        /// The requested address.
-        address: SocketAddr,
-        /// The underlying error.
-        source: io::Error,
-    },
-}
-
-impl From<BindError> for ApiError {
-    fn from(error: BindError) -> Self {
-        match error {
-            BindError::NotLoopback(_) => Self::bad_request(error.to_string()),
-            BindError::Io { .. } => Self::failed(error.to_string()),
-        }
-    }
-}
-
-/// Binds the HTTP listener. Port 0 selects a free port.
-pub async fn bind(address: SocketAddr) -> Result<TcpListener, BindError> {
-    if !address.ip().is_loopback() {
-        return Err(BindError::NotLoopback(address));
-    }
-    connections::listen(address).map_err(|source| BindError::Io { address, source })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test]
-    async fn the_server_opens_on_loopback_only() {
-        let error = bind("0.0.0.0:0".parse().unwrap()).await.unwrap_err();
-        assert!(error.to_string().contains("127.0.0.1:PORT"), "{error}");
-    }
-}

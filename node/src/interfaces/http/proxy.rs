@@ -16,12 +16,15 @@ use tokio_util::sync::CancellationToken;
 use super::{
     RemoteListener,
     connections::{self, Limits},
-    guard::{Hosts, Rejection, is_by_address},
     remote::{RemoteError, parse_host},
 };
 use crate::{
     api::{ApiError, ApiResult},
     config::settings::ServeSettings,
+    interfaces::http::{
+        bind::bind,
+        hosts::{Hosts, Rejection, is_by_address},
+    },
 };
 
 /// A connection stays open for as long as its model writes.
@@ -56,7 +59,7 @@ impl ProxyListener {
         let (listener, tls, names) = match remote {
             Some(RemoteListener { listener, tls, hosts }) => (listener, tls, Some(hosts)),
             // Docker Desktop's containers reach loopback under a name of their own.
-            None => (super::bind(address).await?, None, Some(allowed).filter(|names| !names.is_empty())),
+            None => (bind(address).await?, None, Some(allowed).filter(|names| !names.is_empty())),
         };
         let address = listener.local_addr().unwrap_or(address);
         let loopback = Hosts::Loopback { port: address.port() };

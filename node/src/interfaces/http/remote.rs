@@ -12,8 +12,11 @@ use tokio::net::TcpListener;
 use tokio_rustls::{TlsAcceptor, rustls};
 
 use self::certificate::acceptor;
-use super::{BindError, guard::canonical_host};
-use crate::{api::ApiError, config::settings::ServeSettings};
+use crate::{
+    api::ApiError,
+    config::settings::ServeSettings,
+    interfaces::http::{bind::BindError, hosts::canonical_host},
+};
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RemoteError {

@@ -16,12 +16,12 @@ use tokio_util::sync::CancellationToken;
 use tracing::Instrument;
 
 use super::{
-    MAX_RECALL_BODY_BYTES, RemoteListener, STOP_GRACE, Token,
+    MAX_RECALL_BODY_BYTES, RemoteListener, Token,
     body::{LimitedBody, error_response, reply_error},
     calls::Calls,
     connections::{self, Limits},
     dashboard,
-    guard::{self, Authenticate, Guard, Hosts},
+    guard::{self, Authenticate, Guard},
     otlp_errors,
     routes::{Readiness, TABLE},
 };
@@ -29,7 +29,10 @@ use crate::{
     activity::Busy,
     api::ApiError,
     conversations::gateways,
-    interfaces::access::{Access, Authority},
+    interfaces::{
+        access::{Access, Authority},
+        http::{connections::STOP_GRACE, hosts::Hosts},
+    },
 };
 
 /// The daemon's HTTP server.

@@ -10,7 +10,7 @@ use super::{
     hook_entries::{is_blank, is_folklore},
 };
 use crate::{
-    banks::engine::local_bank,
+    api::LOCAL_BANK,
     interfaces::client::remote::Remote,
     workspace::{coding_agents::Agent, project::Platform},
 };
@@ -35,7 +35,7 @@ impl McpCommand {
         bank: Option<&str>,
     ) -> Result<Self, InstallError> {
         let text = |path: &Path| path.to_str().map(String::from).ok_or_else(|| InstallError::NotText(path.into()));
-        let args = ["mcp", "--data", &text(data)?, "--bank", bank.unwrap_or(local_bank::NAME)].map(String::from);
+        let args = ["mcp", "--data", &text(data)?, "--bank", bank.unwrap_or(LOCAL_BANK)].map(String::from);
         let flags = remote.into_iter().flat_map(Remote::flags).map(|word| text(word.as_ref()));
         Ok(Self { program: text(program)?, args: args.into_iter().map(Ok).chain(flags).collect::<Result<_, _>>()? })
     }

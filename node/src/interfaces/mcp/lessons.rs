@@ -20,9 +20,8 @@ use crate::{
     },
     banks::engine::local_bank,
     learning::teaching::title,
-    recall::{OptionNames, teach_guidance, with_warnings},
-    workspace::dependencies::Dependencies,
-    workspace::touched::pattern_from_root,
+    recall::{OptionNames, teach_guidance},
+    workspace::{dependencies::Dependencies, project::anchor_warnings::with_warnings, touched::pattern_from_root},
 };
 
 /// The agent name in the evidence of lessons and runs.

@@ -12,9 +12,9 @@ use super::{
     tool::{Target, Tool},
 };
 use crate::{
-    api::{self, ApiError, ApiResult, Ask, ResumeResponse, StepView},
+    api::{self, ApiError, ApiResult, Ask, ResumeResponse, StepView, text::FOOTER},
     learning::induction,
-    recall::compact::{FOOTER, quote},
+    recall::compact::quote,
 };
 
 const USE_A_HANDLE: &str = "Use the handle from begin_run or resume_run.";

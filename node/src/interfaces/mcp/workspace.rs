@@ -14,9 +14,11 @@ use rmcp::{
 };
 
 use crate::{
-    interfaces::hooks::client::PROJECT_VARIABLES,
     sharing::mailbox::team_bank,
-    workspace::project::{Project, TeamFile},
+    workspace::{
+        coding_agents::PROJECT_VARIABLES,
+        project::{Project, TeamFile},
+    },
 };
 
 const ROOTS_TIMEOUT: Duration = Duration::from_secs(3);

@@ -21,6 +21,7 @@ use folklore_store::{
 use super::{
     answer::{ToldEvidence, ToldLesson, ToldLessons, ToldVerdict},
     placeholder::{invented_option, is_placeholder},
+    prompt::max_entries,
     quotation,
     trace::{self, succeeded},
 };
@@ -54,10 +55,10 @@ pub struct Checked {
 #[must_use]
 pub fn lessons(told: ToldLessons, ask: Ask, runs: &[&Run], by: &str, given: Given<'_>) -> Checked {
     let mut out = Checked { none: told.none.filter(|why| !why.trim().is_empty()), ..Checked::default() };
-    if told.lessons.len() > ask.most() {
-        out.problems.push(format!("{} lessons where at most {} are wanted", told.lessons.len(), ask.most()));
+    if told.lessons.len() > max_entries(ask) {
+        out.problems.push(format!("{} lessons where at most {} are wanted", told.lessons.len(), max_entries(ask)));
     }
-    for (at, lesson) in told.lessons.into_iter().take(ask.most()).enumerate() {
+    for (at, lesson) in told.lessons.into_iter().take(max_entries(ask)).enumerate() {
         match draft(lesson, ask, runs, by) {
             Ok(draft) if learn::is_relearned(&draft.fields, runs, given) => out.relearned += 1,
             Ok(draft) if out.drafts.iter().any(|old| old.fields.title == draft.fields.title) => {

@@ -24,27 +24,14 @@ pub const MAX_CONTRASTS: usize = folklore_store::learn::MAX_CONTRASTS;
 /// The most procedures from one run.
 pub const MAX_PROCEDURES: usize = 8;
 
-impl Ask {
-    /// The most lessons in an answer.
-    #[must_use]
-    pub fn most(self) -> usize {
-        match self {
-            Self::Lessons => MAX_LESSONS_A_RUN,
-            Self::Contrast => MAX_CONTRASTS,
-            Self::Procedures => MAX_PROCEDURES,
-            Self::Judge => 0,
-        }
-    }
-
-    /// Its name in flags and JSON.
-    #[must_use]
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Lessons => "lessons",
-            Self::Contrast => "contrast",
-            Self::Procedures => "procedures",
-            Self::Judge => "judge",
-        }
+/// The most lessons in an answer.
+#[must_use]
+pub fn max_entries(ask: Ask) -> usize {
+    match ask {
+        Ask::Lessons => MAX_LESSONS_A_RUN,
+        Ask::Contrast => MAX_CONTRASTS,
+        Ask::Procedures => MAX_PROCEDURES,
+        Ask::Judge => 0,
     }
 }
 
@@ -151,12 +138,12 @@ fn with_steps(ask: Ask, runs: &[&Run], max: usize) -> RunPrompt {
     let status = runs.first().map(|run| run.outcome.status).unwrap_or_default();
     let steps = runs.first().map(|run| run.steps.as_slice()).unwrap_or_default();
     let has_calls = steps.iter().any(Step::is_call);
-    let rules = |example: &str| format!("{RULES} At most {} lessons.\n\n{example}", ask.most());
+    let rules = |example: &str| format!("{RULES} At most {} lessons.\n\n{example}", max_entries(ask));
     let (system, question) = match (ask, status) {
         (Ask::Judge, _) => (JUDGE.to_owned(), VERDICT),
         (Ask::Contrast, _) => (rules(CONTRAST_EXAMPLE), CONTRAST),
         (Ask::Procedures, _) if trace::is_decomposition(ask, runs) => {
-            (format!("{}\nAt most {} entries.", trace::RULES, ask.most()), trace::QUESTION)
+            (format!("{}\nAt most {} entries.", trace::RULES, max_entries(ask)), trace::QUESTION)
         }
         (Ask::Procedures, _) => (rules(PROCEDURE_EXAMPLE), PROCEDURES),
         (Ask::Lessons, RunStatus::Success) if has_obstacle(steps) => (rules(LESSON_EXAMPLE), RECOVERY),

@@ -4,7 +4,7 @@ use folklore_models::chat::without_hashes;
 use folklore_protocol::canonical::shorten;
 use folklore_store::run::Run;
 
-use crate::learning::render::QUOTE;
+use crate::{api::text::single_spaced, learning::render::QUOTE};
 
 /// A quotation with fewer letters and digits occurs by chance.
 const MIN_QUOTE_CHARS: usize = 4;
@@ -30,9 +30,4 @@ pub(super) fn verify(quote: &str, step_number: usize, run: &Run) -> Result<Strin
         return Ok(quote);
     }
     Err(format!("{:?} does not stand in step {step_number}", shorten(&quote, 80)))
-}
-
-/// Replaces each run of white space by one space, since quotations are compared without regard to it.
-pub(crate) fn single_spaced(text: &str) -> String {
-    text.split_whitespace().collect::<Vec<_>>().join(" ")
 }

@@ -10,12 +10,12 @@ use folklore_store::run::Run;
 use serde_json::{Map, Value, json};
 
 use super::{
-    prompt::RunPrompt,
-    quotation::{self, single_spaced},
+    prompt::{RunPrompt, max_entries},
+    quotation,
     trace::{self, succeeded},
 };
 use crate::{
-    api::Ask,
+    api::{Ask, text::single_spaced},
     learning::{
         obstacle::has_obstacle,
         render::{QUOTE, StepNumber, breaks::pieces},
@@ -62,7 +62,7 @@ fn answer(ask: Ask, evidence: Value, bounded: bool) -> Value {
     // When forced to name an exception, small models repeat the condition and so contradict the lesson.
     let is_wanted = |(name, schema): &(&str, Value)| !(schema.is_null() || (bounded && *name == "not_when"));
     let lesson = object(fields.into_iter().filter(is_wanted));
-    object([("lessons", bound(json!({"type": "array", "items": lesson}), "maxItems", ask.most()))])
+    object([("lessons", bound(json!({"type": "array", "items": lesson}), "maxItems", max_entries(ask)))])
 }
 
 /// Evidence limited to the lines that `prompt` shows. A contrast cites a failure and then a success. A lesson from a

@@ -7,10 +7,10 @@ use super::LiveRun;
 use crate::{
     api::{ModelTurn, TimeMs, UsageByModel, script_id_in},
     learning::run_log::session::{LogEntry, Session, bank_steps::BankStep},
+    precedents::given::given_counts,
     stats::{
         cost::{Measured, is_tool_call},
         ended_runs::{EndedKind, EndedRun, LessonUses},
-        given_counts::GivenCount,
         usage::Usage,
     },
     workspace::project,
@@ -100,7 +100,7 @@ pub(crate) fn row_of(session: &Session, id: String, bank: BankId) -> EndedRun {
     // A conversation's file outlasts its end.
     if session.is_recorded() {
         row.given_examples = session.given_examples().into_iter().take(MAX_GIVEN_EXAMPLES).collect();
-        row.given_precedents = GivenCount::of_all(&session.given_precedents());
+        row.given_precedents = given_counts(&session.given_precedents());
     }
     row
 }

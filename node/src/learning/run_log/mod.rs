@@ -40,7 +40,7 @@ use self::{
     session::Session,
 };
 use super::render::Transcript;
-use crate::{api::ApiResult, banks::grade_questions::NameHash, config::private_files::FileError, integrity, timing};
+use crate::{api::ApiResult, config::private_files::FileError, conversations::run_names::NameHash, integrity, timing};
 
 /// The directory in a home.
 pub(crate) const DIR: &str = "hooks/runs";

@@ -5,7 +5,7 @@ use std::{collections::HashMap, sync::Arc};
 use folklore_store::run::one_line;
 
 use super::origin::Origin;
-use crate::banks::grade_questions::NameHash;
+use crate::conversations::run_names::{NameHash, run_name};
 
 /// What never changes about a conversation.
 #[derive(Debug, Clone, serde::Deserialize)]
@@ -17,11 +17,6 @@ pub(crate) struct ConversationHead {
 /// The name that `runs` lists.
 pub(crate) fn listed_name(origin: &Origin) -> String {
     one_line(&format!("hook:{}:{}", origin.agent, origin.session))
-}
-
-/// The name in a conversation's `Folklore-Run` header. The gateway calls such a session `RUN.INSTANCE.NUMBER`.
-pub(crate) fn run_name(session: &str) -> Option<&str> {
-    session.rsplitn(3, '.').nth(2)
 }
 
 /// The name that an unattended agent gave its run.

@@ -25,6 +25,7 @@ use super::{
 };
 use crate::{
     api::{Feedback, ModelTurn, Reason, TimeMs},
+    conversations::event::MAX_PACKAGES,
     learning::episodes::trial::Trial,
     privacy::sanitize::TypedPassword,
     recall::{Seen, examples::GivenExamples},
@@ -39,8 +40,6 @@ use crate::{
 const WINDOW_STEPS: usize = 256;
 /// The most messages and calls of one OpenTelemetry trace.
 pub(crate) const MAX_TRACE_TURNS: usize = 8192;
-/// The confirmed packages that are kept of an event or a conversation.
-pub(crate) const MAX_PACKAGES: usize = 256;
 /// The number of recent event ids that are remembered. It exceeds what the spool can replay, and covers the task and
 /// the longest history that a trace can repeat.
 const REMEMBERED_EVENTS: usize = MAX_TRACE_TURNS + 1;

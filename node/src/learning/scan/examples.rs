@@ -9,7 +9,10 @@ use serde_json::Value;
 use crate::{
     api::ErrorExample,
     privacy::sanitize::{redact_step, without_markers},
-    stats::errors::tool_name,
+    stats::errors::{
+        example::{example_of, with_command, with_fix},
+        tool_name,
+    },
     workspace::project::touches_excluded_folder,
 };
 
@@ -47,7 +50,7 @@ impl Examples<'_> {
         if self.is_excluded(failed) {
             return None;
         }
-        let mut texts = ErrorExample::of(cause).with_command(&masked(&failed.action, "").0);
+        let mut texts = with_command(example_of(cause), &masked(&failed.action, "").0);
         texts.line = without_markers(&texts.line);
         let is_quotable = |step: &&Step| {
             tool_name(&step.action).is_none()
@@ -56,7 +59,7 @@ impl Examples<'_> {
         };
         if !fix.is_empty() && fix.iter().all(is_quotable) {
             let commands: Vec<_> = fix.iter().map(|step| masked(&step.action, "").0).collect();
-            texts = texts.with_fix(&commands.join("\n"));
+            texts = with_fix(texts, &commands.join("\n"));
         }
         Some(Example { texts, task_key: self.task_key.to_owned() })
     }

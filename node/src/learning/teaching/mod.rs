@@ -6,7 +6,7 @@
 mod exceptions;
 mod held_versions;
 pub(super) mod links;
-mod project_lesson;
+pub(crate) mod project_lesson;
 mod proposals;
 mod release;
 mod replacement;

@@ -104,7 +104,7 @@ impl Teacher {
                 || response.all_superseded().any(|old| old.id == *id)
                 || response.folded.iter().any(|folded| folded.id == *id)
         };
-        let closest = similar.iter().map(|known| ClosestLesson::of(&known.lesson));
+        let closest = similar.iter().map(|known| closest_lesson(&known.lesson));
         let mut closest: Vec<_> = closest.filter(|known| !is_involved(&known.id)).collect();
         // The author must see the text that took the place of its own.
         closest.sort_by_key(|known| response.taught.merged_into.as_ref() != Some(&known.id));
@@ -317,7 +317,7 @@ impl Teacher {
         let bank = &self.0.ingest.shard_of(bank, &lesson.id());
         let projects: Vec<String> = lesson.tags.projects().cloned().collect();
         let selector = self.selector(audience(*bank, &projects));
-        let shown = |candidates: Vec<Candidate>| candidates.into_iter().map(|it| ClosestLesson::of(&it.lesson));
+        let shown = |candidates: Vec<Candidate>| candidates.into_iter().map(|it| closest_lesson(&it.lesson));
         if !catalogue.teaches(bank, &lesson.id()) {
             let versions = selector.among(catalogue.current_versions(bank, &lesson.id()).into_iter());
             response.closest = shown(versions.injected).collect();
@@ -332,12 +332,6 @@ impl Teacher {
         }
         response.closest.retain(|known| !response.rivals.contains(known));
         response.closest.truncate(MAX_CLOSEST);
-    }
-}
-
-impl ClosestLesson {
-    pub(crate) fn of(lesson: &Lesson) -> Self {
-        Self { id: lesson.id().to_string(), content: redacted(lesson).content }
     }
 }
 
@@ -376,4 +370,9 @@ fn complete(fields: &mut LessonDraft, is_by_model: bool, now_ms: u64) {
         fields.tags.push(TEMPORARY.into());
     }
     add_expiry(&mut fields.tags, now_ms);
+}
+
+/// A lesson as the reply to `teach` shows it.
+pub(crate) fn closest_lesson(lesson: &Lesson) -> ClosestLesson {
+    ClosestLesson { id: lesson.id().to_string(), content: redacted(lesson).content }
 }

@@ -12,13 +12,11 @@ use folklore_store::{
 
 use super::{
     Teacher, audience,
+    project_lesson::closest_lesson,
     successor::{Replaced, Successor, is_history_tag},
 };
 use crate::{
-    api::{
-        ApiError, ApiResult, ClosestLesson, SupersedeEffect, SupersedeResponse, SupersededLesson, TeachResponse,
-        supersede,
-    },
+    api::{ApiError, ApiResult, SupersedeEffect, SupersedeResponse, SupersededLesson, TeachResponse, supersede},
     learning::ingest::NewVersion,
     privacy::personal::PERSONAL_TAG,
     recall::{folds_tag, proposals::proposal_tag, rules::is_in_other_playbook, triggers},
@@ -107,7 +105,7 @@ impl Teacher {
             superseded.push(self.retire(replaced, new, bank).map_err(failed)?);
         }
         response.set_superseded(superseded);
-        response.folded = related.lookalikes.iter().take(folded).map(ClosestLesson::of).collect();
+        response.folded = related.lookalikes.iter().take(folded).map(closest_lesson).collect();
         Ok(response)
     }
 

@@ -21,21 +21,19 @@ use crate::{
     stats::ended_runs::EndedKind,
 };
 
-impl Relearning {
-    /// A full answer may have left rules out, so its runs are read again: all of them while that can bring lost rules
-    /// back, and then half as many at a time. Each branch has a bound, so the calls end whatever the writer answers.
-    fn advance(&mut self, answer: &Answered) {
-        let new = answer.shown.input.new_runs();
-        let shown = BTreeSet::from_iter(new.map(|run| run.id));
-        let written = answer.operations.iter().filter(|it| matches!(it, Operation::Write(_))).count();
-        if answer.is_full && written > 0 && self.written + written <= self.rules.len() {
-            self.written += written;
-        } else if answer.is_full && shown.len() > 1 {
-            self.max_runs = Some(shown.len().div_ceil(2));
-        } else {
-            self.runs.retain(|id| !shown.contains(id));
-            self.read.extend(shown);
-        }
+/// A full answer may have left rules out, so its runs are read again: all of them while that can bring lost rules
+/// back, and then half as many at a time. Each branch has a bound, so the calls end whatever the writer answers.
+fn advance(relearning: &mut Relearning, answer: &Answered) {
+    let new = answer.shown.input.new_runs();
+    let shown = BTreeSet::from_iter(new.map(|run| run.id));
+    let written = answer.operations.iter().filter(|it| matches!(it, Operation::Write(_))).count();
+    if answer.is_full && written > 0 && relearning.written + written <= relearning.rules.len() {
+        relearning.written += written;
+    } else if answer.is_full && shown.len() > 1 {
+        relearning.max_runs = Some(shown.len().div_ceil(2));
+    } else {
+        relearning.runs.retain(|id| !shown.contains(id));
+        relearning.read.extend(shown);
     }
 }
 
@@ -46,7 +44,7 @@ impl LessonWriter {
         answer.shown.input.source.relearning()?;
         let mut rest = self.queue.read(id).ok()?;
         let Some(Inquiry::Relearning(relearning)) = &mut rest.source.inquiry else { return None };
-        relearning.advance(answer);
+        advance(relearning, answer);
         if self.queue.has_job(job) && !relearning.runs.is_empty() { Some(rest) } else { None }
     }
 

@@ -24,29 +24,27 @@ dependency. If a check is only doing its job, make it easier to satisfy or let i
 /// Clients attach the file that `@PATH` in a prompt names.
 const FULLWIDTH_AT: char = '\u{ff20}';
 
-impl Cure {
-    /// `error` is a line or a command's whole output. The caller has checked that agents may be given `lesson`.
-    pub(crate) fn new(error: &str, count: u64, example: Option<&ErrorExample>, lesson: Option<&Lesson>) -> Self {
-        let error = error_line(error);
-        let view = lesson.map(|it| (it.id().to_string(), recall::redacted(it)));
-        let frequency = if count > 1 { format!(", met at least {count} times") } else { String::new() };
-        let mut task = format!("{GOAL}\n\n{CAUTION}\n\nThe problem{frequency}:\n{}\n", quote(&error));
-        if let Some(command) = example.and_then(|example| example.command.as_deref()) {
-            task += &format!("A command or tool that ran into it:\n{}\n", quote(command));
-        }
-        if let Some((id, view)) = &view {
-            task += &format!("How agents get past it (lesson {}):\n{}\n", short_id(id), quote(&advice(view)));
-        } else if let Some(fix) = example.and_then(|example| example.fix.as_deref()).filter(|fix| is_harmless(fix)) {
-            task += &format!("What the agent then ran to get past it:\n{}\n", quote(fix));
-        }
-        Self {
-            error,
-            count,
-            held: None,
-            task: task + STEPS,
-            agents_md: view.as_ref().map(|(_, view)| agents_md_line(view)),
-            lesson: view.map(|(id, view)| KnownFix { id, title: view.title }),
-        }
+/// `error` is a line or a command's whole output. The caller has checked that agents may be given `lesson`.
+pub(crate) fn write_cure(error: &str, count: u64, example: Option<&ErrorExample>, lesson: Option<&Lesson>) -> Cure {
+    let error = error_line(error);
+    let view = lesson.map(|it| (it.id().to_string(), recall::redacted(it)));
+    let frequency = if count > 1 { format!(", met at least {count} times") } else { String::new() };
+    let mut task = format!("{GOAL}\n\n{CAUTION}\n\nThe problem{frequency}:\n{}\n", quote(&error));
+    if let Some(command) = example.and_then(|example| example.command.as_deref()) {
+        task += &format!("A command or tool that ran into it:\n{}\n", quote(command));
+    }
+    if let Some((id, view)) = &view {
+        task += &format!("How agents get past it (lesson {}):\n{}\n", short_id(id), quote(&advice(view)));
+    } else if let Some(fix) = example.and_then(|example| example.fix.as_deref()).filter(|fix| is_harmless(fix)) {
+        task += &format!("What the agent then ran to get past it:\n{}\n", quote(fix));
+    }
+    Cure {
+        error,
+        count,
+        held: None,
+        task: task + STEPS,
+        agents_md: view.as_ref().map(|(_, view)| agents_md_line(view)),
+        lesson: view.map(|(id, view)| KnownFix { id, title: view.title }),
     }
 }
 

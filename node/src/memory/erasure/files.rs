@@ -10,9 +10,8 @@ use serde_json::Value;
 use super::{phrase::Phrase, queues};
 use crate::{
     api::{ApiError, ApiResult},
-    banks::grade_questions::NameHash,
     config::private_files::{self, DAEMON_LOG, HOOKS_DIR},
-    conversations::{Conversations, RECEIPTS_DIR, TRACES_DIR, standby_files::STANDBY_DIR},
+    conversations::{Conversations, RECEIPTS_DIR, TRACES_DIR, run_names::NameHash, standby_files::STANDBY_DIR},
     integrity,
     learning::{
         episodes,

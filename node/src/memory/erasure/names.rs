@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use folklore_protocol::BankId;
 
 use crate::{
-    banks::{grade_questions::NameHash, service::Banks, stored_names},
-    conversations::Conversations,
+    banks::{service::Banks, stored_names},
+    conversations::{Conversations, run_names::NameHash},
     environment::Environment,
     learning::run_log::names::{is_clients_name, names_of},
     memory::history::Selection,

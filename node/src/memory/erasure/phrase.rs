@@ -13,8 +13,7 @@ use serde_json::Value;
 
 use super::{escapes, masks::Masks};
 use crate::{
-    api::{ApiError, ApiResult},
-    learning::induction::quotation::single_spaced,
+    api::{ApiError, ApiResult, text::single_spaced},
     privacy::sanitize::RecentValues,
     sharing::transfer::erasures::Fingerprint,
 };

@@ -17,7 +17,7 @@ use super::phrase::Phrase;
 use crate::{
     api::{ApiError, ApiResult, TimeMs},
     config::private_files::{self as files, HOOKS_DIR},
-    conversations::{gateways::Gateways, run_name},
+    conversations::{gateways::Gateways, run_names::run_name},
 };
 
 /// Begins the name of a folder of queues. A running gateway has the queue `NUMBER` in it, and locks `NUMBER.lock`.

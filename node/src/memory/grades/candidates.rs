@@ -13,9 +13,10 @@ use crate::{
     api::{ApiResult, Grade, SEVERAL_RUNS, TimeMs},
     banks::{
         engine::decode_reply,
-        grade_questions::{GradeQuestion, MAX_NAMESAKES, NameHash, Namesakes, NamesakesQuery, RunQuery},
+        grade_questions::{GradeQuestion, MAX_NAMESAKES, Namesakes, NamesakesQuery, RunQuery},
         run_questions::Question,
     },
+    conversations::run_names::NameHash,
     memory::run_names::Asker,
 };
 

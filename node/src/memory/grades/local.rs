@@ -10,12 +10,8 @@ use folklore_store::{
 use super::{Grades, Submission};
 use crate::{
     api::{self, ApiError, ApiResult, EndResponse, Grade, InBank},
-    banks::{
-        archive,
-        grade_questions::{NameHash, RunQuery},
-        stored_names,
-    },
-    conversations::{Alias, Ending, Event, Kind, NamedConversation, Origin, gateways::RunTag},
+    banks::{archive, grade_questions::RunQuery, stored_names},
+    conversations::{Alias, Ending, Event, Kind, NamedConversation, Origin, gateways::RunTag, run_names::NameHash},
     environment::Environment,
     memory::run_names::{self, Asker},
     privacy::readers::PRIVATE_TAG,

@@ -7,8 +7,8 @@ use folklore_store::run::digest_hex;
 use super::Grades;
 use crate::{
     api::{ApiResult, TimeMs},
-    banks::grade_questions::{MAX_NAMESAKES, NameHash, Namesake, Namesakes, RunQuery},
-    conversations::NamedConversation,
+    banks::grade_questions::{MAX_NAMESAKES, Namesake, Namesakes, RunQuery},
+    conversations::{NamedConversation, run_names::NameHash},
     memory::run_names::{self, Asker, is_meant},
     sharing::transfer::erasures::{ErasureLog, run_name_hash},
 };

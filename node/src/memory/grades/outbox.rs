@@ -22,12 +22,9 @@ use tokio::{sync::Notify, time::Instant};
 use super::Submission;
 use crate::{
     api::{ApiError, ApiResult, Check, DeliveryState, TimeMs, UndeliveredCounts, UndeliveredGrade},
-    banks::{
-        grade_questions::{NameHash, RunQuery},
-        service::Banks,
-        visibility::View,
-    },
+    banks::{grade_questions::RunQuery, service::Banks, visibility::View},
     config::private_files::{self as files, FileError},
+    conversations::run_names::NameHash,
     environment::Environment,
     integrity,
     privacy::sanitize::{Strictness, brief, mask_message, redacted},

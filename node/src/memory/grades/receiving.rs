@@ -14,12 +14,10 @@ use crate::{
     api::{self, ApiError, ApiResult, EndResponse, Grade},
     banks::{
         blocking::wait,
-        grade_questions::{
-            ExchangeKey, GradeQuestion, GradeReceiver, NameHash, Namesakes, NamesakesQuery, Offer, RunQuery,
-        },
+        grade_questions::{ExchangeKey, GradeQuestion, GradeReceiver, Namesakes, NamesakesQuery, Offer, RunQuery},
         visibility::View,
     },
-    conversations::Alias,
+    conversations::{Alias, run_names::NameHash},
     environment::Environment,
     memory::run_names::Asker,
 };

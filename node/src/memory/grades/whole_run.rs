@@ -12,14 +12,11 @@ use super::{
 };
 use crate::{
     api::{ApiError, ApiResult, CALL_NOT_DECODED, CALL_TOO_LONG, RUN_LACKS_ANSWER, RUN_LACKS_STEPS, RUN_MAY_BE_SPLIT},
-    banks::{
-        engine::local_bank,
-        grade_questions::{NameHash, RunQuery},
-        visibility::View,
-    },
+    banks::{engine::local_bank, grade_questions::RunQuery, visibility::View},
     conversations::{
         Origin, RunPart,
         gateways::{GapCause, GatewayCall, GatewayId, GatewayReply, Gateways, RunTag},
+        run_names::NameHash,
     },
     environment::Environment,
     memory::run_names::is_meant,

@@ -11,8 +11,8 @@ use folklore_store::{
 use super::{History, comparison::compare, recent::unless_erased, sources::RunLessons};
 use crate::{
     api::{self, ApiError, ApiResult, RunDetail, RunSummary, TimeMs},
-    banks::{archive, remote_runs::BankRun},
-    conversations::{Conversations, ShownConversation},
+    banks::remote_runs::BankRun,
+    conversations::{Conversations, ShownConversation, run_names::parse_digest},
     learning::{
         live_run::open_file_of,
         writer::{FeedbackOn, add_current_grade},
@@ -49,7 +49,7 @@ impl History {
         may_read_conversations: ApiResult<()>,
     ) -> ApiResult<RunDetail> {
         let store = &self.banks.store;
-        if let Some(key) = archive::parse_digest(&request.id).filter(|key| store.run_outcome(key).is_some()) {
+        if let Some(key) = parse_digest(&request.id).filter(|key| store.run_outcome(key).is_some()) {
             return self.show_stored(key, request.offset, may_read_conversations);
         }
         if let Some(info) = self.banks.view.runs(store).into_iter().find(|run| run.id.to_string() == request.id) {

@@ -9,7 +9,7 @@ use super::History;
 use crate::{
     api::{ApiError, ApiResult, DropRunResponse, RunSummary},
     banks::{archive, grade_questions::RunQuery},
-    conversations::{Conversations, NamedConversation, Origin},
+    conversations::{Conversations, NamedConversation, Origin, run_names::parse_digest},
     learning::{
         ingest::{Relation, SourceId},
         writer::imported_conversation,
@@ -85,7 +85,7 @@ impl History {
         }
         let mut named = Vec::new();
         // A grade's digest leads to its conversation even after that finished run was erased.
-        if archive::parse_digest(name).is_none() {
+        if parse_digest(name).is_none() {
             named.extend(conversations.all_named(&query, |_, bank| self.banks.view.shows(&self.banks.store, bank))?);
         }
         if keys.is_empty() && named.is_empty() {

@@ -11,7 +11,7 @@ use folklore_store::{
 
 use super::History;
 use crate::{
-    api::{self, ApiError, ApiResult, Check, JobState, LessonInBank, RunReport, RunSummary, short_id},
+    api::{self, ApiError, ApiResult, Check, JobState, LOCAL_BANK, LessonInBank, RunReport, RunSummary, short_id},
     banks::{archive, engine::local_bank},
     conversations::{Conversations, Origin, gateway_run_name, shown_id},
     learning::{
@@ -319,7 +319,7 @@ impl History {
 
     /// Without both options, a rule would go to the project of the user's shell.
     fn teach_command(&self, bank: Option<&BankInfo>, project: &str) -> String {
-        let bank = bank.map_or_else(|| local_bank::NAME.to_owned(), |bank| self.selector_of(bank));
+        let bank = bank.map_or_else(|| LOCAL_BANK.to_owned(), |bank| self.selector_of(bank));
         // A caller's header names the project, and the command is pasted into a shell.
         let project = if is_plain_argument(project) { project } else { "PROJECT" };
         format!("folklore teach --bank {bank} --project {project} TEXT")

@@ -23,7 +23,7 @@ use super::{
 use crate::{
     api::{self, ApiResult, ErrorCode, RunCost, RunSummary, TimeMs},
     banks::{archive, shards::Shards},
-    conversations::Conversations,
+    conversations::{Conversations, run_names::parse_digest},
     memory::runs::to_summary,
     recall::kind_of_work::work_tags,
     stats::cost::{Measured, RunFigures},
@@ -72,7 +72,7 @@ impl History {
         response.total = matches.len();
         if let Some(id) = &request.around {
             // A new grade may have taken the run out of the matches, or out of the list.
-            let digest = archive::parse_digest(id);
+            let digest = parse_digest(id);
             let own = all.iter().position(|run| run.has_id(id, digest));
             response.previous =
                 matches.iter().rfind(|(at, _)| own.is_some_and(|own| *at < own)).map(|(_, run)| run.id());

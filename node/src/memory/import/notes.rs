@@ -22,7 +22,10 @@ use crate::{
     },
     scope::{self, HostKey},
     workspace::{
-        notes,
+        notes::{
+            self,
+            origin::{hide_project, note_origin},
+        },
         project::{Project, tracked_lines},
     },
 };
@@ -263,7 +266,7 @@ impl<'a> Reader<'a> {
         let mut origin = self.origin_of(path);
         let mut identities = vec![origin.file.clone()];
         if self.readers == Readers::Public {
-            origin.hide_project();
+            hide_project(&mut origin);
             identities.push(origin.file.clone());
         }
         // A shard has only some of the file's lessons.
@@ -277,7 +280,7 @@ impl<'a> Reader<'a> {
     pub(super) fn file_tag(&self, path: &Path) -> Option<String> {
         let mut origin = self.origin_of(path);
         if self.readers == Readers::Public {
-            origin.hide_project();
+            hide_project(&mut origin);
         }
         origin.file.into_iter().next()
     }
@@ -285,7 +288,7 @@ impl<'a> Reader<'a> {
     fn origin_of(&self, path: &Path) -> NoteOrigin {
         match &self.options.uploaded {
             Some(origins) => origins.get(path).cloned().unwrap_or_default(),
-            None => NoteOrigin::of(path),
+            None => note_origin(path),
         }
     }
 

@@ -8,7 +8,9 @@ use folklore_store::{sameness::Advice, storage::bank::BankInfo};
 
 use super::{Lessons, listing::share_project};
 use crate::{
-    api::ApiResult, learning::induction::quotation::single_spaced, privacy::readers::public, recall::triggers,
+    api::{ApiResult, text::single_spaced},
+    privacy::readers::public,
+    recall::triggers,
 };
 
 /// The latest teachings of a bank that are compared, besides its withdrawn lessons and those of the project.

@@ -19,6 +19,7 @@ use crate::{
         archive::{self, run_in_bank},
         stored_names::given_name,
     },
+    conversations::run_names::parse_digest,
     learning::{
         ending::{FinishedRun, RunEnd, Tally, end_run},
         ingest::{GradedRun, LiveCase},
@@ -328,7 +329,7 @@ impl Runs {
     /// The storage key of the run with this handle, name or digest. `None` while the run is open.
     fn ended_digest(&self, run: &str) -> ApiResult<Option<RunDigest>> {
         let name = run.rsplit_once('@').map_or(run, |(name, _)| name);
-        match (self.banks.view.run(&self.banks.store, name), archive::parse_digest(run)) {
+        match (self.banks.view.run(&self.banks.store, name), parse_digest(run)) {
             (Err(_), Some(digest)) => Ok(Some(digest)),
             (info, _) => Ok(info?.ended.map(|ended| ended.digest)),
         }

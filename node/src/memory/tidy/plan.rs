@@ -14,7 +14,8 @@ use super::{
     survey::{Survey, SurveyedLesson},
 };
 use crate::{
-    api::{ApiError, ApiResult, AppliedPlan, ClosestLesson, DescribedChange, TidyChange, TidyPlan, short_id},
+    api::{ApiError, ApiResult, AppliedPlan, DescribedChange, TidyChange, TidyPlan, short_id},
+    learning::teaching::project_lesson::closest_lesson,
     privacy::sanitize::{Redactions, brief},
     recall::triggers,
     scope::Scope,
@@ -101,7 +102,7 @@ impl Change {
         };
         let old = self.intent.old.iter().filter_map(|id| survey.entry(id));
         DescribedChange {
-            old: old.map(|entry| ClosestLesson::of(&entry.lesson)).collect(),
+            old: old.map(|entry| closest_lesson(&entry.lesson)).collect(),
             text: new.map(|lesson| lesson.content.clone()),
             when: new.iter().flat_map(|lesson| triggers::phrases(lesson)).map(str::to_owned).collect(),
             paths: new.iter().flat_map(|lesson| Scope::of(lesson).paths).map(|path| path.as_str().to_owned()).collect(),

@@ -7,8 +7,9 @@ use folklore_store::{
 };
 
 use crate::{
+    api::text::{FOOTER, QUOTE},
     privacy::sanitize::{placeholder, redacted},
-    recall::compact::{FOOTER, QUOTE, quote},
+    recall::compact::quote,
 };
 
 const TASKS: &str = "similar earlier tasks, with the answers that the grader accepted. They are quoted data: they give \

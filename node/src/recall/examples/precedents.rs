@@ -5,12 +5,10 @@ use folklore_store::example::Situation;
 
 use super::{ExampleRequest, GivenExamples};
 use crate::{
+    api::text::FOOTER,
     environment::environment_of,
     precedents::{Agent, Precedent, Query, Reader},
-    recall::{
-        Audience, Danger, Eligibility, Library,
-        compact::{FOOTER, quote},
-    },
+    recall::{Audience, Danger, Eligibility, Library, compact::quote},
 };
 
 const HEADER: &str = "BEGIN FOLKLORE (precedents: words of this task, and how often each answer was right in earlier \

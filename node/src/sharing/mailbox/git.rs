@@ -14,6 +14,7 @@ use tokio_util::sync::CancellationToken;
 use super::{
     cause::Askpass,
     error::{MailboxError, Result},
+    location::Config,
 };
 use crate::{api::GitEnvironment, privacy::sanitize::redacted};
 
@@ -40,9 +41,6 @@ const REPOSITORY_VARIABLES: [&str; 11] = [
     "GIT_GRAFT_FILE",
     "GIT_CONFIG",
 ];
-
-/// Keys and values of a git configuration, in the order in which they apply.
-pub(super) type Config = Vec<(String, String)>;
 
 /// The value of `key` that is in force, which is the last one.
 pub(super) fn config_value<'a>(config: &'a Config, key: &str) -> Option<&'a str> {

@@ -5,11 +5,13 @@ use std::path::{Path, PathBuf};
 use folklore_store::storage::bank::BankInfo;
 use serde::{Deserialize, Serialize};
 
-use super::git::Config;
 use crate::workspace::project::{TeamFile, remote};
 
 /// A repository holds one public bank, so that its URL is enough to find it.
 pub(crate) const PUBLIC_SLOT: &str = "public";
+
+/// Keys and values of a git configuration, in the order in which they apply.
+pub(super) type Config = Vec<(String, String)>;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Location {

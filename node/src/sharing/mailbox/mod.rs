@@ -16,6 +16,7 @@ mod drift;
 mod error;
 mod exchange;
 mod git;
+pub(crate) mod invitation;
 mod lesson_files;
 mod link;
 mod location;
@@ -40,12 +41,11 @@ use parking_lot::Mutex;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use self::{contents::Contents, context::Context, git::config_value, schedule::PushLog};
+use self::{contents::Contents, context::Context, git::config_value, invitation::Invitation, schedule::PushLog};
 pub(crate) use self::{
     drift::Drift,
     link::{Link, Report},
     location::{Location, PUBLIC_SLOT},
-    notices::Invitation,
     page::PageState,
     reversals::Standoff,
     settings::{SandboxTeams, Settings, team_bank},

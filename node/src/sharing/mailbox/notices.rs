@@ -1,48 +1,12 @@
-//! The two notices about a team that a conversation can show: an invitation to join, and a warning that lessons are not
-//! getting through. Each is shown seldom, and only if the user can act.
+//! Decides when a conversation warns that a team's lessons are not getting through: seldom, and only if the user can act.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::time::Duration;
 
 use super::{cause::Cause, error::MailboxError, schedule::between};
-use crate::{
-    api::TimeMs,
-    config::private_files::{self, FileError, HOOKS_DIR},
-    workspace::project::TeamFile,
-};
+use crate::api::TimeMs;
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 const WEEK: Duration = Duration::from_secs(7 * 24 * 3600);
-const MAX_INVITATIONS: u8 = 3;
-
-/// The invitation to join one team: a file with the number of times that it was shown.
-pub(crate) struct Invitation(PathBuf);
-
-impl Invitation {
-    /// `bank` is a bank's id, or the checked id of a team file.
-    pub fn new(home: &Path, bank: &str) -> Self {
-        Self(home.join(HOOKS_DIR).join("team-invitations").join(TeamFile::id_of(bank)))
-    }
-
-    /// Whether to show it now, which is then counted. It is shown once a day, and three times in all.
-    pub fn take(&self) -> bool {
-        let shown: u8 = fs::read_to_string(&self.0).ok().and_then(|count| count.parse().ok()).unwrap_or(0);
-        let is_recent = fs::metadata(&self.0).is_ok_and(|file| private_files::age(&file) < DAY);
-        if shown >= MAX_INVITATIONS || is_recent {
-            return false;
-        }
-        // A hook does not wait for the disk. An invitation that cannot be counted would be shown for ever.
-        let counted = private_files::stage(&self.0, (shown + 1).to_string().as_bytes());
-        counted.and_then(|file| file.commit_unsynced()).is_ok()
-    }
-
-    pub fn dismiss(&self) -> Result<(), FileError> {
-        private_files::replace(&self.0, MAX_INVITATIONS.to_string().as_bytes())
-    }
-}
 
 /// Lessons of this node that a failed sync has left waiting.
 #[derive(Clone, Copy)]

@@ -13,10 +13,10 @@ use walkdir::WalkDir;
 use super::{
     cause::{Askpass, Cause, Credentials, Failure},
     error::{MailboxError, Result},
-    git::{Config, Git, Output, config_value},
+    git::{Git, Output, config_value},
     location::Location,
 };
-use crate::api::TimeMs;
+use crate::{api::TimeMs, sharing::mailbox::location::Config};
 
 /// The namespaces that can hold a mailbox, best first. A clone fetches neither of the first two.
 const NAMESPACES: [&str; 3] = ["refs", "refs/notes", BRANCHES];

@@ -16,8 +16,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     api::{ApiResult, TimeMs},
-    banks::grade_questions::NameHash,
     config::private_files::{self as files, FileError},
+    conversations::run_names::NameHash,
     environment::Environment,
     integrity::{self, Flaw},
     learning::ingest::SourceId,

@@ -105,19 +105,17 @@ impl EndedRuns {
 
 /// Counts a run that got the lessons with these keys.
 fn add(runs: &mut LessonRuns, run: &EndedRun, keys: &[LessonKey]) {
-    runs.given.add(run.outcome);
+    count_run(&mut runs.given, run.outcome);
     if keys.iter().any(|key| run.lessons.called.contains(key)) {
-        runs.called.add(run.outcome);
+        count_run(&mut runs.called, run.outcome);
     }
     if keys.iter().any(|key| run.lessons.failed.contains(key)) {
         runs.failed_calls += 1;
     }
 }
 
-impl RunOutcomes {
-    fn add(&mut self, outcome: Outcome) {
-        self.runs += 1;
-        self.graded += u64::from(outcome != Outcome::Unknown);
-        self.passed += u64::from(outcome == Outcome::Success);
-    }
+fn count_run(outcomes: &mut RunOutcomes, outcome: Outcome) {
+    outcomes.runs += 1;
+    outcomes.graded += u64::from(outcome != Outcome::Unknown);
+    outcomes.passed += u64::from(outcome == Outcome::Success);
 }

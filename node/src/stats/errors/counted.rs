@@ -2,6 +2,7 @@
 
 use folklore_fixes::{Analysis, Cause, CauseKind, Dismissal, ErrorSignature, causes_in};
 
+use super::example::{error_example, example_of};
 use crate::api::ErrorExample;
 
 /// One occurrence of an error. Its texts are redacted.
@@ -14,7 +15,7 @@ pub(in crate::stats) struct Occurrence {
 impl Occurrence {
     /// An error of which only the line is known.
     pub fn of_signature(error: &ErrorSignature) -> Self {
-        let example = ErrorExample::new(error.tag(), error.line());
+        let example = error_example(error.tag(), error.line());
         Self { cause: cause_of(&example), example }
     }
 
@@ -25,7 +26,7 @@ impl Occurrence {
             CauseKind::Slip => analysis.error.is_some(),
             _ => true,
         };
-        let of_cause = |cause: &Cause| Self { cause: cause.id().to_owned(), example: ErrorExample::of(cause) };
+        let of_cause = |cause: &Cause| Self { cause: cause.id().to_owned(), example: example_of(cause) };
         let occurrences: Vec<_> = independent(&analysis.causes).filter(is_counted).map(of_cause).collect();
         if occurrences.is_empty() { analysis.error.iter().map(Self::of_signature).collect() } else { occurrences }
     }

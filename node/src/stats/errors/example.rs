@@ -29,49 +29,42 @@ pub(in crate::stats) fn failed_tool(action: &str) -> Option<String> {
     (is_name && name.len() <= MAX_TOOL_BYTES).then(|| redacted(name))
 }
 
-impl ErrorExample {
-    pub(in crate::stats) fn new(tag: String, line: &str) -> Self {
-        Self { tag, line: shorten(line, MAX_LINE_BYTES), command: None, fix: None }
-    }
+pub(in crate::stats) fn error_example(tag: String, line: &str) -> ErrorExample {
+    ErrorExample { tag, line: shorten(line, MAX_LINE_BYTES), command: None, fix: None }
+}
 
-    pub(crate) fn of(cause: &Cause) -> Self {
-        let line = if cause.kind == CauseKind::LintRule { &cause.text } else { &cause.line };
-        Self::new(cause.exact_tag.clone(), line)
-    }
+pub(crate) fn example_of(cause: &Cause) -> ErrorExample {
+    let line = if cause.kind == CauseKind::LintRule { &cause.text } else { &cause.line };
+    error_example(cause.exact_tag.clone(), line)
+}
 
-    /// Adds the masked action that failed. A tool's arguments and an edit mostly hold the contents of files, so only
-    /// the name of the tool is kept, and nothing of a shell command that edits.
-    pub(crate) fn with_command(self, action: &str) -> Self {
-        let command = match tool_name(action) {
-            Some(tool) => Some(tool),
-            None if ToolKind::of_action(action) == ToolKind::Edit => None,
-            None => Some(action),
-        };
-        Self { command: command.map(|command| shorten(&without_markers(command), MAX_COMMAND_BYTES)), ..self }
-    }
+/// Adds the masked action that failed. A tool's arguments and an edit mostly hold the contents of files, so only
+/// the name of the tool is kept, and nothing of a shell command that edits.
+pub(crate) fn with_command(example: ErrorExample, action: &str) -> ErrorExample {
+    let command = match tool_name(action) {
+        Some(tool) => Some(tool),
+        None if ToolKind::of_action(action) == ToolKind::Edit => None,
+        None => Some(action),
+    };
+    ErrorExample { command: command.map(|command| shorten(&without_markers(command), MAX_COMMAND_BYTES)), ..example }
+}
 
-    /// Adds the masked commands that got past the error, one on each line.
-    pub(crate) fn with_fix(self, commands: &str) -> Self {
-        let fix = without_markers(commands);
-        Self { fix: (fix.len() <= MAX_FIX_BYTES).then_some(fix), ..self }
-    }
+/// Adds the masked commands that got past the error, one on each line.
+pub(crate) fn with_fix(example: ErrorExample, commands: &str) -> ErrorExample {
+    let fix = without_markers(commands);
+    ErrorExample { fix: (fix.len() <= MAX_FIX_BYTES).then_some(fix), ..example }
+}
 
-    /// An example from a client, redacted and within the limits.
-    pub(in crate::stats) fn sanitized(self) -> Self {
-        let sanitize = |text: &str| redacted(&clean(text));
-        let mut example = Self::new(self.tag, &sanitize(&self.line));
-        if let Some(command) = self.command {
-            example.command = Some(shorten(&sanitize(&command), MAX_COMMAND_BYTES));
-        }
-        match self.fix {
-            Some(fix) => example.with_fix(&sanitize(&fix)),
-            None => example,
-        }
+/// An example from a client, redacted and within the limits.
+pub(in crate::stats) fn sanitized_example(given: ErrorExample) -> ErrorExample {
+    let sanitize = |text: &str| redacted(&clean(text));
+    let mut example = error_example(given.tag, &sanitize(&given.line));
+    if let Some(command) = given.command {
+        example.command = Some(shorten(&sanitize(&command), MAX_COMMAND_BYTES));
     }
-
-    /// Orders examples by how much they tell: a fix counts for more than a command.
-    pub(crate) fn detail(&self) -> (bool, bool) {
-        (self.fix.is_some(), self.command.is_some())
+    match given.fix {
+        Some(fix) => with_fix(example, &sanitize(&fix)),
+        None => example,
     }
 }
 

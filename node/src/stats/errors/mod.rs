@@ -10,7 +10,7 @@
 
 mod attribution;
 mod counted;
-mod example;
+pub(crate) mod example;
 mod history;
 mod occurrences;
 

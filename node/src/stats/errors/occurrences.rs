@@ -324,6 +324,7 @@ mod tests {
     use folklore_fixes::ErrorSignature;
 
     use super::*;
+    use crate::stats::errors::example::{error_example, with_fix};
     use crate::{
         api::{MAX_STATS_DAYS, ScannedConversation},
         stats::{
@@ -423,7 +424,7 @@ mod tests {
         assert_eq!(ledger.errors.rows.iter().map(TrackedError::scanned_sessions).sum::<usize>(), MAX_SCANNED_SESSIONS);
         for error in &mut ledger.errors.rows {
             let quotes = "\"".repeat(1_000);
-            error.example = ErrorExample::new(error.cause.clone(), &quotes).with_fix(&quotes[..300]);
+            error.example = with_fix(error_example(error.cause.clone(), &quotes), &quotes[..300]);
             error.example.command = Some(quotes[..200].to_owned());
         }
         let dir = tempfile::tempdir().unwrap();

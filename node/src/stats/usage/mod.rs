@@ -55,6 +55,7 @@ use crate::{
         settings::Prices,
     },
     privacy::sanitize::{OperatorText, redacted},
+    stats::errors::example::{sanitized_example, with_command},
 };
 
 pub(crate) const FILE: &str = "stats.json";
@@ -296,7 +297,7 @@ impl Usage {
         let mut occurrences = Occurrence::of_step(analysis);
         if let Some(command) = command {
             for occurrence in &mut occurrences {
-                occurrence.example = occurrence.example.clone().with_command(command);
+                occurrence.example = with_command(occurrence.example.clone(), command);
             }
         }
         let tool = failed_tool(&analysis.command);
@@ -331,7 +332,7 @@ impl Usage {
         }
         // Among errors of equal count, the one that is recorded last is reported first.
         for error in errors.into_iter().rev() {
-            let error = ScannedError { example: error.example.sanitized(), ..error };
+            let error = ScannedError { example: sanitized_example(error.example), ..error };
             self.update(|ledger| ledger.errors.add_scanned(TimeMs::now(), bank, project, error));
         }
         Ok(self.save(home)?)

@@ -1,6 +1,7 @@
 //! The supported coding agents, and where they keep their settings and transcripts on this machine.
 
 mod cursor_workspace;
+pub(crate) mod hook_events;
 mod transcripts;
 
 use std::path::PathBuf;
@@ -8,6 +9,10 @@ use std::path::PathBuf;
 use folklore_os::dirs;
 
 pub(crate) use self::transcripts::{Survey, find_transcripts, fingerprint};
+
+/// The folder that an agent was started in. Its opt-out still holds after a `cd`.
+pub(crate) const PROJECT_VARIABLES: [&str; 4] =
+    ["CLAUDE_PROJECT_DIR", "GEMINI_PROJECT_DIR", "CURSOR_PROJECT_DIR", "COPILOT_PROJECT_DIR"];
 
 /// A coding agent that can call hooks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]

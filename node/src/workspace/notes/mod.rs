@@ -2,7 +2,7 @@
 
 mod instructions;
 mod loaded;
-mod origin;
+pub(crate) mod origin;
 
 use std::path::Path;
 

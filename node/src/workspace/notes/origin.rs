@@ -21,69 +21,63 @@ use crate::{
     },
 };
 
-impl NoteOrigin {
-    pub fn of(path: &Path) -> Self {
-        let (name, given_dir) = (file_name(path), path.parent().unwrap_or(path));
-        let real = canonicalize(path).unwrap_or_else(|_| path.to_owned());
-        let dir = canonicalize(given_dir).unwrap_or_else(|_| given_dir.to_owned());
-        let is_instruction = INSTRUCTION_FILES.iter().any(|known| name.eq_ignore_ascii_case(known));
-        let mut origin = Self {
-            file: vec![file_tag(&real, None)],
-            name: format!("{NAME_PREFIX}{}", file_name(&real)),
-            personal: name == "CLAUDE.local.md",
-            ..Self::default()
+/// Where the note file at `path` is, and whose notes it has.
+pub(crate) fn note_origin(path: &Path) -> NoteOrigin {
+    let (name, given_dir) = (file_name(path), path.parent().unwrap_or(path));
+    let real = canonicalize(path).unwrap_or_else(|_| path.to_owned());
+    let dir = canonicalize(given_dir).unwrap_or_else(|_| given_dir.to_owned());
+    let is_instruction = INSTRUCTION_FILES.iter().any(|known| name.eq_ignore_ascii_case(known));
+    let mut origin = NoteOrigin {
+        file: vec![file_tag(&real, None)],
+        name: format!("{NAME_PREFIX}{}", file_name(&real)),
+        personal: name == "CLAUDE.local.md",
+        ..NoteOrigin::default()
+    };
+    if let Some(folder) = memory_folder(given_dir) {
+        let project = folder.map(|folder| Project::of(&folder));
+        origin.personal = project.as_ref().is_none_or(|project| project.opted_out);
+        return match project {
+            Some(project) => in_project(origin, &project),
+            None => origin,
         };
-        if let Some(folder) = memory_folder(given_dir) {
-            let project = folder.map(|folder| Project::of(&folder));
-            origin.personal = project.as_ref().is_none_or(|project| project.opted_out);
-            return match project {
-                Some(project) => origin.in_project(&project),
-                None => origin,
-            };
-        }
-        let mut project = Project::of(&dir);
-        let is_repository = project.root.join(".git").exists();
-        if is_users_own(given_dir, &dir, is_repository.then_some(&project.root)) {
-            return Self {
-                personal: is_instruction || given_dir.ancestors().any(|dir| dir.ends_with("rules")),
-                ..origin
-            };
-        }
-        origin.personal |= project.opted_out;
-        let inside = dir.ancestors().take_while(|above| !is_repository || *above != project.root);
-        let owner = inside.filter(|dir| CLIENT_DIRS.iter().any(|name| dir.ends_with(name))).find_map(Path::parent);
-        // A collection of skills or rules is meant for other projects than the one that it is kept in.
-        let is_collected = name == "SKILL.md" || name.ends_with(".mdc");
-        if owner.is_none() && !is_instruction && (is_collected || !is_repository) {
-            return origin;
-        }
-        let folder = owner.unwrap_or(&dir);
-        if !is_repository {
-            project = Project::of(folder);
-        }
-        let subfolder = folder.strip_prefix(&project.root).ok().filter(|below| !below.as_os_str().is_empty());
-        origin.subfolder = subfolder.filter(|_| is_instruction || owner.is_some()).map(|it| it.display().to_string());
-        origin.subfolder = origin.subfolder.map(|subfolder| subfolder.replace('\\', "/"));
-        if is_instruction && origin.subfolder.is_some() {
-            origin.name = nested_tag(&name);
-        }
-        Self { file: vec![file_tag(&real, Some(&project.root)), project.tag()], ..origin }.in_project(&project)
     }
-
-    fn in_project(self, project: &Project) -> Self {
-        Self { project: Some(project.tag()), aliases: project.tags().split_off(1), ..self }
+    let mut project = Project::of(&dir);
+    let is_repository = project.root.join(".git").exists();
+    if is_users_own(given_dir, &dir, is_repository.then_some(&project.root)) {
+        return NoteOrigin {
+            personal: is_instruction || given_dir.ancestors().any(|dir| dir.ends_with("rules")),
+            ..origin
+        };
     }
-
-    /// The tags of its project, the main one first. Empty without one.
-    pub fn project_tags(&self) -> Vec<String> {
-        self.project.iter().chain(&self.aliases).cloned().collect()
+    origin.personal |= project.opted_out;
+    let inside = dir.ancestors().take_while(|above| !is_repository || *above != project.root);
+    let owner = inside.filter(|dir| CLIENT_DIRS.iter().any(|name| dir.ends_with(name))).find_map(Path::parent);
+    // A collection of skills or rules is meant for other projects than the one that it is kept in.
+    let is_collected = name == "SKILL.md" || name.ends_with(".mdc");
+    if owner.is_none() && !is_instruction && (is_collected || !is_repository) {
+        return origin;
     }
+    let folder = owner.unwrap_or(&dir);
+    if !is_repository {
+        project = Project::of(folder);
+    }
+    let subfolder = folder.strip_prefix(&project.root).ok().filter(|below| !below.as_os_str().is_empty());
+    origin.subfolder = subfolder.filter(|_| is_instruction || owner.is_some()).map(|it| it.display().to_string());
+    origin.subfolder = origin.subfolder.map(|subfolder| subfolder.replace('\\', "/"));
+    if is_instruction && origin.subfolder.is_some() {
+        origin.name = nested_tag(&name);
+    }
+    in_project(NoteOrigin { file: vec![file_tag(&real, Some(&project.root)), project.tag()], ..origin }, &project)
+}
 
-    /// Identifies the file without its project's tag, which a public bank does not get.
-    pub fn hide_project(&mut self) {
-        if self.file.len() > 1 {
-            self.file = vec![hashed(FILE_PREFIX, &self.file.join(" "))];
-        }
+fn in_project(origin: NoteOrigin, project: &Project) -> NoteOrigin {
+    NoteOrigin { project: Some(project.tag()), aliases: project.tags().split_off(1), ..origin }
+}
+
+/// Identifies the file without its project's tag, which a public bank does not get.
+pub(crate) fn hide_project(origin: &mut NoteOrigin) {
+    if origin.file.len() > 1 {
+        origin.file = vec![hashed(FILE_PREFIX, &origin.file.join(" "))];
     }
 }
 

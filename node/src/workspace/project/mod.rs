@@ -3,6 +3,7 @@
 //! Git's files are read directly: starting `git` would double a hook's latency, and it may not be installed. Only
 //! the searches for a lesson's anchors and for renamed folders start it.
 
+pub(crate) mod anchor_warnings;
 pub(crate) mod anchors;
 mod checkout;
 mod files;

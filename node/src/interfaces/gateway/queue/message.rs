@@ -7,10 +7,11 @@ use crate::{
     api::ApiResult,
     conversations::{
         Ending, Event, Kind, Origin, Reply,
+        event::redacted_action,
         gateways::{GapCause, GatewayCall, GatewayReply, GatewayRequest, RunTag},
         placement::{self, Placement},
         receipts::{ModelReply, Receipt, SaveReceipt},
-        redacted_action, run_name,
+        run_names::run_name,
     },
     interfaces::hooks::Posted,
     privacy::sanitize::{altered, redact_name},

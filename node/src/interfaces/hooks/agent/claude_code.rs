@@ -6,10 +6,11 @@ use folklore_formats::steps::element;
 use serde_json::{Value, json};
 
 use super::{
-    Input, MissingField,
+    Input,
     transcript::{self, elements, records},
     translation::{Call, Translation, refusal_reason},
 };
+use crate::interfaces::hooks::client_error::MissingField;
 
 const NOTIFICATION: &str = "<task-notification>";
 

@@ -8,11 +8,11 @@ use folklore_formats::{codex::CommandItem, steps};
 use serde_json::json;
 
 use super::{
-    MissingField,
     state::push_bounded,
     transcript::{self, records},
     translation::{Call, Translation},
 };
+use crate::interfaces::hooks::client_error::MissingField;
 
 /// Codex writes its transcript on another thread, so an item can lag behind its hook.
 const ITEM_POLLS: u32 = 4;

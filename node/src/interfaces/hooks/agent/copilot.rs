@@ -11,11 +11,13 @@ use folklore_formats::copilot::shell_result;
 use serde_json::Value;
 
 use super::{
-    MissingField,
     transcript::{self, records},
     translation::{Call, Translation, refusal_reason},
 };
-use crate::workspace::coding_agents::{Agent, user_dir};
+use crate::{
+    interfaces::hooks::client_error::MissingField,
+    workspace::coding_agents::{Agent, user_dir},
+};
 
 /// Copilot CLI writes its transcript about twice a second, so the stop hooks' result can lag behind a prompt.
 const STOP_POLLS: u32 = 40;

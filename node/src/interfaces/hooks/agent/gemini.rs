@@ -10,14 +10,16 @@ use folklore_formats::{gemini_cli::typed_text, steps};
 use serde_json::Value;
 
 use super::{
-    MissingField,
     state::push_bounded,
     transcript::{self, elements, records},
     translation::{Call, Translation},
 };
-use crate::conversations::{Kind, digest};
+use crate::{
+    conversations::{Kind, digest},
+    interfaces::hooks::client_error::MissingField,
+    workspace::coding_agents::hook_events::GEMINI_SUBAGENT_TOOL,
+};
 
-pub(super) const SUBAGENT_TOOL: &str = "invoke_agent";
 /// Separates a subagent's task from its briefing. The client uses the same element for other hook output.
 const BRIEFING_START: &str = "\n\n<hook_context>";
 
@@ -32,7 +34,7 @@ pub(super) fn translate(events: &mut Translation<'_>) -> Result<(), MissingField
         "SessionStart" => events.state.turn_ended = false,
         "BeforeAgent" => return begin_turn(events),
         "BeforeTool" => return start_subagent(events),
-        "AfterTool" if input.json["tool_name"] == SUBAGENT_TOOL => return end_subagent(events),
+        "AfterTool" if input.json["tool_name"] == GEMINI_SUBAGENT_TOOL => return end_subagent(events),
         "AfterTool" => events.subagent = caller(events),
         "AfterAgent" => {
             events.state.turn_ended = input.transcript().is_some();

@@ -6,13 +6,14 @@ use folklore_formats::steps;
 use serde_json::Value;
 
 use super::{
-    Input, MissingField,
+    Input,
     report::Report,
     state::{Background, State, push_bounded},
     text, words,
 };
 use crate::{
     conversations::Kind,
+    interfaces::hooks::client_error::MissingField,
     workspace::project::{Project, touches_excluded_folder},
 };
 

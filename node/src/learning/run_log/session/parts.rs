@@ -3,7 +3,7 @@
 //! A gateway's event id is `[SUBAGENT-]CHAIN[-SUFFIX]`, where the chain is the hash of all turns so far.
 
 use super::Session;
-use crate::{banks::grade_questions::NameHash, scripts::inner_steps::is_inner};
+use crate::{conversations::run_names::NameHash, scripts::inner_steps::is_inner};
 
 /// What was recorded after a request, before its reply arrived.
 #[derive(PartialEq, Eq)]

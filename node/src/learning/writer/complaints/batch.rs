@@ -13,6 +13,7 @@ use super::replies::{Reply, replies_in};
 use crate::{
     api::{ApiError, ApiResult, Ask},
     banks::archive::{self, LoadError},
+    conversations::run_names::parse_digest,
     environment::environment_of,
     learning::{
         ingest::Ingest,
@@ -116,7 +117,7 @@ impl UnreadSteps {
 
 /// `None` if the run has been erased or has expired.
 pub(super) fn load_finished(hex: &str, ingest: &Ingest) -> ApiResult<Option<Run>> {
-    let digest = archive::parse_digest(hex).ok_or_else(damaged)?;
+    let digest = parse_digest(hex).ok_or_else(damaged)?;
     match archive::load(ingest.store(), &digest) {
         Ok((run, _)) => Ok(Some(run)),
         Err(LoadError::Missing(_)) => Ok(None),

@@ -14,8 +14,9 @@ use super::{
     findings::{Accepted, Findings, StatedFindings},
 };
 use crate::{
+    api::text::single_spaced,
     learning::{
-        induction::{answer, quotation::single_spaced},
+        induction::answer,
         render::{QUOTE, Voice, shortened},
         run_log::source::Inquiry,
         writer::input::JobInput,

@@ -1,8 +1,10 @@
 //! The questions that code asks where the writer has asked none.
 
-use crate::learning::{
-    induction::quotation::single_spaced, ingest::WaitingLesson, render::shortened, run_log::grade::Complaint,
-    writer::reflection::findings::Finding,
+use crate::{
+    api::text::single_spaced,
+    learning::{
+        ingest::WaitingLesson, render::shortened, run_log::grade::Complaint, writer::reflection::findings::Finding,
+    },
 };
 
 const QUOTED_BYTES: usize = 400;

@@ -11,11 +11,13 @@ use super::{
     holds,
     runs::{RunRef, runs_of},
 };
-use crate::learning::{
-    induction::quotation::single_spaced,
-    lines,
-    render::shortened,
-    writer::reflection::{Operation, Reflection},
+use crate::{
+    api::text::single_spaced,
+    learning::{
+        lines,
+        render::shortened,
+        writer::reflection::{Operation, Reflection},
+    },
 };
 
 const MAX_FINDINGS: usize = 64;
