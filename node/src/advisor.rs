@@ -32,9 +32,9 @@ const MIN_BUDGET_WITH_PLAYBOOK: usize = 12_000;
 #[derive(Default)]
 pub(crate) struct Occasion<'a> {
     /// The briefing that is due, and the task that it is for.
-    pub briefing: Option<(Briefing, &'a str)>,
+    pub briefing: Option<(BriefingAdvice, &'a str)>,
     pub prompt: Option<&'a str>,
-    pub call: Option<Call<'a>>,
+    pub call: Option<FinishedCall<'a>>,
     /// The hosts that redaction has taken out of the prompt or the call.
     pub hidden_hosts: &'a [HostDigest],
     /// Finds the files that the agent works on. It is called only if any lesson is for a path.
@@ -42,7 +42,7 @@ pub(crate) struct Occasion<'a> {
 }
 
 #[derive(PartialEq, Eq)]
-pub(crate) enum Briefing {
+pub(crate) enum BriefingAdvice {
     Whole,
     /// Only the playbook and the task's matches, because the client has had the rest.
     Matches,
@@ -56,7 +56,7 @@ impl<'a> Occasion<'a> {
     /// The task, if an agent begins its work now.
     fn opening_task(&self) -> Option<&'a str> {
         match &self.briefing {
-            Some((Briefing::Whole | Briefing::Matches, task)) => Some(task),
+            Some((BriefingAdvice::Whole | BriefingAdvice::Matches, task)) => Some(task),
             _ => None,
         }
     }
@@ -64,7 +64,7 @@ impl<'a> Occasion<'a> {
 
 /// A finished tool call.
 #[derive(Clone, Copy)]
-pub(crate) struct Call<'a> {
+pub(crate) struct FinishedCall<'a> {
     pub action: &'a str,
     pub observation: &'a str,
     pub failure: Option<&'a Analysis>,
@@ -73,7 +73,7 @@ pub(crate) struct Call<'a> {
 }
 
 /// The result of one search.
-pub(crate) struct Advice {
+pub(crate) struct AdviceSearch {
     /// Empty unless the audience [has one](Audience::has_fixed_part).
     pub fixed: FixedPart,
     /// The block with the other lessons, if there are any.
@@ -137,12 +137,12 @@ impl<'a> Advisor<'a> {
 
     /// Gives the lessons for a call, the playbook, the parts of hosts, the briefing, those for a later prompt and for
     /// files, and last the similar ones.
-    pub fn advise(&mut self, occasion: &Occasion<'_>) -> Vec<Advice> {
+    pub fn advise(&mut self, occasion: &Occasion<'_>) -> Vec<AdviceSearch> {
         let mut advice = Vec::new();
-        if let Some(Call { action, observation, failure, .. }) = occasion.call {
+        if let Some(FinishedCall { action, observation, failure, .. }) = occasion.call {
             if let Some(errors) = failure {
                 let fixes = self.give_unless_own(self.selector().for_failure(action, observation, errors));
-                advice.push(Advice { is_for_failure: true, ..fixes });
+                advice.push(AdviceSearch { is_for_failure: true, ..fixes });
             } else if !own_calls::is_teaching(action) {
                 advice.push(self.give_unless_own(self.selector().for_step(action, observation)));
             }
@@ -223,11 +223,11 @@ impl<'a> Advisor<'a> {
     }
 
     /// Gives a selection, without the lessons that a trial denies to the run and those that do not fit.
-    pub fn give(&mut self, selection: Selection) -> Advice {
+    pub fn give(&mut self, selection: Selection) -> AdviceSearch {
         self.give_within(selection, self.budget)
     }
 
-    fn give_within(&mut self, mut selection: Selection, budget: usize) -> Advice {
+    fn give_within(&mut self, mut selection: Selection, budget: usize) -> AdviceSearch {
         self.is_holder_silent |= selection.note.is_some();
         if !self.has_repository {
             selection.projects.clear();
@@ -252,19 +252,19 @@ impl<'a> Advisor<'a> {
             }
         }
         self.audience.seen.extend(selection.held.iter().map(|(it, _)| (identity(&it.lesson), Seen::Held)));
-        Advice { fixed, text, omitted: selected - selection.injected.len(), selection, is_for_failure: false }
+        AdviceSearch { fixed, text, omitted: selected - selection.injected.len(), selection, is_for_failure: false }
     }
 
-    fn give_unless_own(&mut self, mut selection: Selection) -> Advice {
+    fn give_unless_own(&mut self, mut selection: Selection) -> AdviceSearch {
         selection.injected.retain(|it| !(self.is_own)(&it.lesson));
         self.give(selection)
     }
 
-    fn brief(&mut self, briefing: &Briefing, task: &str) -> Advice {
+    fn brief(&mut self, briefing: &BriefingAdvice, task: &str) -> AdviceSearch {
         match briefing {
-            Briefing::Whole => self.give(self.selector().for_task(task)),
-            Briefing::Matches => self.give(self.selector().for_query(task)),
-            Briefing::Project => {
+            BriefingAdvice::Whole => self.give(self.selector().for_task(task)),
+            BriefingAdvice::Matches => self.give(self.selector().for_query(task)),
+            BriefingAdvice::Project => {
                 // This briefing is due again at each call, until the project has a lesson.
                 let selector = self.selector();
                 if !selector.may_find_project_lessons(task) {
@@ -274,7 +274,7 @@ impl<'a> Advisor<'a> {
                 selection.injected.retain(|it| it.lesson.tags.has_project());
                 self.give_unless_own(selection)
             }
-            Briefing::Arrivals(arrived) => {
+            BriefingAdvice::Arrivals(arrived) => {
                 let newcomer = Audience { seen: BTreeMap::new(), ..self.audience.clone() };
                 let mut selection = self.teacher.selector(newcomer).for_task(task);
                 let is_missed = |Candidate { lesson, .. }: &Candidate| {

@@ -2,7 +2,7 @@
 //!
 //! | the prompt | what parts it | when |
 //! | --- | --- | --- |
-//! | shows a page | [`Parts`], by the prompt's own structure | before it is recorded, from the first request |
+//! | shows a page | [`PromptParts`], by the prompt's own structure | before it is recorded, from the first request |
 //! | has its task in the system message | [`SystemMessages`] | before it is recorded |
 //! | wraps its task in fixed text | [`Templates`], by comparing an agent's prompts | when it is searched or listed |
 //!
@@ -25,13 +25,13 @@ pub(crate) use self::{
 
 /// A prompt or a tool's result, with its page set apart.
 #[derive(Clone)]
-pub(crate) struct Parts {
+pub(crate) struct PromptParts {
     pub page: Option<Arc<Page>>,
     /// The text around the page.
     pub rest: String,
 }
 
-impl Parts {
+impl PromptParts {
     pub fn of(text: &str) -> Self {
         let Some((page, place)) = Page::find(text) else { return Self { page: None, rest: text.to_owned() } };
         let mut before = text[..place.start].trim_end();

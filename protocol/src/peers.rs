@@ -18,7 +18,7 @@ use rand_core::Rng;
 
 pub use self::address::{AddressGroup, Reach};
 pub(crate) use self::{
-    link::{Ending, Link},
+    link::{DisconnectCause, Link},
     site::Site,
 };
 

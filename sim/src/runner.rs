@@ -28,7 +28,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 /// How a run ended.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Ending {
+pub struct SimulationEnd {
     /// A digest of everything that happened.
     pub digest: String,
     /// Messages and timers that nodes handled.
@@ -40,7 +40,7 @@ pub struct Ending {
 }
 
 /// What runs one seed of one arm. The error says why nothing can be told of the run.
-pub type Engine = fn(&Scenario, Arm, u64, &mut dyn Observer) -> Result<Ending, String>;
+pub type Engine = fn(&Scenario, Arm, u64, &mut dyn Observer) -> Result<SimulationEnd, String>;
 
 /// What runs one seed on real processes: [`crate::real::run_one`]. The error says why nothing can be told of it.
 pub type RealEngine<'a> = dyn FnMut(u64) -> Result<Ended, String> + 'a;
@@ -76,12 +76,12 @@ pub fn run_one(engine: Engine, scenario: &Scenario, arm: Arm, seed: u64) -> Resu
             let said = panic.downcast_ref::<String>().cloned();
             let said = said.or_else(|| panic.downcast_ref::<&str>().map(|text| text.to_string()));
             let violations = vec![format!("no panic: {}", said.unwrap_or_else(|| "non-string panic payload".into()))];
-            Ending { digest: "panic".into(), violations, ..Ending::default() }
+            SimulationEnd { digest: "panic".into(), violations, ..SimulationEnd::default() }
         }
     };
     let mut run = meter.finish();
     let figures = std::mem::take(&mut run.figures);
-    let Ending { digest, handled, violations, converged } = ending;
+    let SimulationEnd { digest, handled, violations, converged } = ending;
     Ok(Ended { row: RunRow { arm, seed, digest, handled, figures, violations }, run, converged })
 }
 
@@ -157,13 +157,18 @@ pub fn run_all(
 
 /// The simulator's own engine: [`experiment::run`]. A partition that stopped no message is an error rather than a
 /// violation, because the run then did not test what its scenario describes.
-pub fn simulate(scenario: &Scenario, arm: Arm, seed: u64, observer: &mut dyn Observer) -> Result<Ending, String> {
+pub fn simulate(
+    scenario: &Scenario,
+    arm: Arm,
+    seed: u64,
+    observer: &mut dyn Observer,
+) -> Result<SimulationEnd, String> {
     let end = experiment::run(scenario, arm, seed, observer).map_err(|error| error.to_string())?;
     if let Some(violation) = end.violations.iter().find(|violation| violation.check == experiment::CUT_CUTS) {
         return Err(format!("{}; schedule it while nodes are communicating", violation.detail));
     }
     let text = |violation: &Violation| format!("{}: node {}: {}", violation.check, violation.node, violation.detail);
-    Ok(Ending {
+    Ok(SimulationEnd {
         digest: format!("{:016x}", end.digest),
         handled: end.messages + end.timers,
         violations: end.violations.iter().map(text).collect(),

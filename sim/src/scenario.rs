@@ -44,7 +44,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use self::place::Place;
+use self::place::ScenarioPosition;
 use crate::plant::Plant;
 
 pub use expect::{Bound, Expect};
@@ -282,7 +282,7 @@ impl Scenario {
         for (path, value) in settings {
             setting::apply(&mut document, path, value).map_err(|message| ScenarioError::at(1, message))?;
         }
-        let root = Place::root(text, &document);
+        let root = ScenarioPosition::root(text, &document);
         let file = deserializer::deserialize(&document, &root)?;
         read::scenario(name, file, &root)
     }

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::{
     Detect, FileError, Format, adk, call_marks, decode, detect, file_name,
-    input::{DiskFile, Source},
+    input::{DiskFile, ImportFile},
     messages, openai_agents, pydantic_ai,
     value::Fields,
 };

@@ -4,7 +4,7 @@ use super::{
     Detect, FileError, Format,
     error::{ItemError, Parsed},
     events, formats,
-    input::{Source, UNSUPPORTED},
+    input::{ImportFile, UNSUPPORTED},
     json::strip_bom,
     messages,
     split::{self, Piece, Splitter},
@@ -49,7 +49,7 @@ pub(super) enum Container {
 
 /// Detects the container from the first bytes and lines, and for plain text also the format.
 pub(super) fn container(
-    source: &mut dyn Source,
+    source: &mut dyn ImportFile,
     file: &str,
     is_forced_text: bool,
 ) -> Result<(Container, Option<&'static Format>), FileError> {
@@ -129,7 +129,11 @@ pub(super) fn pieces<'a>(container: Container, mut input: impl BufRead + 'a) -> 
 }
 
 /// Finds the format of the first item that has a known one.
-pub(super) fn format(container: Container, source: &mut dyn Source, file: &str) -> Result<&'static Format, FileError> {
+pub(super) fn format(
+    container: Container,
+    source: &mut dyn ImportFile,
+    file: &str,
+) -> Result<&'static Format, FileError> {
     let unreadable = |error| FileError::unreadable(file, error);
     let pieces = pieces(container, source.text().map_err(unreadable)?).map_err(unreadable)?;
     let mut first_error = None;

@@ -3,7 +3,7 @@
 
 use super::{
     error::{ItemError, Parsed},
-    input::Source,
+    input::ImportFile,
     value::{list, string},
     verdict::rewarded,
 };
@@ -49,7 +49,7 @@ pub(super) struct Trial {
 
 impl Trial {
     /// Reads the results that belong to `source`, if it is a trial's trajectory.
-    pub(super) fn of(source: &mut dyn Source) -> Parsed<Option<Self>> {
+    pub(super) fn of(source: &mut dyn ImportFile) -> Parsed<Option<Self>> {
         if !source.path().ends_with(TRAJECTORY) {
             return Ok(None);
         }

@@ -20,7 +20,7 @@ const MAX_EXPANDED_BYTES: u64 = 2 << 30;
 const MAX_RATIO: u64 = 100;
 
 /// A file on disk or in an archive. Detection reads it several times.
-pub(super) trait Source {
+pub(super) trait ImportFile {
     fn path(&self) -> &Path;
 
     /// The decompressed bytes, from the start.
@@ -65,7 +65,7 @@ impl<'a> DiskFile<'a> {
     }
 }
 
-impl Source for DiskFile<'_> {
+impl ImportFile for DiskFile<'_> {
     fn path(&self) -> &Path {
         self.path
     }

@@ -111,7 +111,7 @@ pub use {
 use detect::Container;
 use error::{ItemError, Parsed};
 use folklore_store::run::Run;
-use input::{Compression, DiskFile, Source, Verifier};
+use input::{Compression, DiskFile, ImportFile, Verifier};
 use parts::{Assembler, Parts};
 use reader::Reader;
 use serde::{Deserialize, Serialize};
@@ -340,7 +340,7 @@ pub fn read_with_details(
 }
 
 fn read_source(
-    source: &mut dyn Source,
+    source: &mut dyn ImportFile,
     options: &ReadOptions<'_>,
     notes: &mut ImportNotes,
     sink: &mut Sink<'_>,

@@ -28,7 +28,7 @@ pub use self::contents::Contents;
 use self::{front_matter::FrontMatter, passages::Passage};
 use super::{
     FileError,
-    input::{DiskFile, Source},
+    input::{DiskFile, ImportFile},
     parts::{Part, first_sentence},
     paths::{file_name, has_extension},
     prelude::*,

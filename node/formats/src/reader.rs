@@ -7,7 +7,7 @@ use super::{
     error::Parsed,
     grading::{Graded, Grader},
     harbor::Trial,
-    input::Source,
+    input::ImportFile,
     langfuse, langsmith, messages, mlflow,
     parts::{Assembler, Part, Parts},
     split::{self, Splitter},
@@ -81,7 +81,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Looks ahead, so that a score of 1 is not taken for a pass just because it comes before the first 5.
-    pub(super) fn survey_scales(&mut self, container: Container, source: &mut dyn Source) -> io::Result<()> {
+    pub(super) fn survey_scales(&mut self, container: Container, source: &mut dyn ImportFile) -> io::Result<()> {
         if !SCORED_FORMATS.contains(&self.format.name) {
             return Ok(());
         }

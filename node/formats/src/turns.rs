@@ -38,7 +38,7 @@ pub struct Reply {
 /// A message, or one of its parts.
 #[derive(Debug, Clone, Copy)]
 #[non_exhaustive]
-pub struct Place {
+pub struct MessagePosition {
     /// The index of the message.
     pub message: usize,
     /// The index in the message's `content`.
@@ -49,11 +49,11 @@ pub struct Place {
 #[derive(Debug, Clone)]
 pub enum Turn {
     /// Consecutive texts of the user, and the place of the last one.
-    Prompt(String, Place),
+    Prompt(String, MessagePosition),
     /// The model's turn.
     Reply(Reply),
     /// The result of a call.
-    Result(ToolResult, Place),
+    Result(ToolResult, MessagePosition),
 }
 
 /// A call's result, as the client sent it.
@@ -69,7 +69,7 @@ pub struct ToolResult {
     is_error: bool,
 }
 
-impl Place {
+impl MessagePosition {
     /// A whole message.
     pub fn of_message(message: usize) -> Self {
         Self { message, part: None }
@@ -239,7 +239,7 @@ impl Reader {
     /// The reader already has the turns of the messages before `from`.
     fn read(mut self, messages: &[Value], from: usize) -> Vec<Turn> {
         for (at, message) in messages.iter().enumerate() {
-            let place = Place::of_message(at);
+            let place = MessagePosition::of_message(at);
             match role_of(message) {
                 Role::System => join(&mut self.system_prompt, &text_of(&message["content"])),
                 _ if at < from => {}
@@ -267,9 +267,9 @@ impl Reader {
         }
     }
 
-    fn user(&mut self, content: &Value, place: Place) {
+    fn user(&mut self, content: &Value, place: MessagePosition) {
         for (at, part) in list(content).iter().enumerate() {
-            let place = Place { part: content.is_array().then_some(at), ..place };
+            let place = MessagePosition { part: content.is_array().then_some(at), ..place };
             match part.as_str().or(part["text"].as_str()) {
                 _ if is_result(part) => self.result(part, place),
                 Some(text) => self.user_text(text.trim(), place),
@@ -279,7 +279,7 @@ impl Reader {
     }
 
     /// Without function calling, results come back in the user's role.
-    fn user_text(&mut self, text: &str, place: Place) {
+    fn user_text(&mut self, text: &str, place: MessagePosition) {
         self.begin_input();
         let written = match self.turns.last() {
             Some(Turn::Reply(reply)) => reply.action_answered_by(text, &self.system_prompt),
@@ -298,7 +298,7 @@ impl Reader {
         }
     }
 
-    fn result(&mut self, result: &Value, place: Place) {
+    fn result(&mut self, result: &Value, place: MessagePosition) {
         self.begin_input();
         let output = field(result, &["content", "output"]);
         let id = string(result, &CALL_IDS);
@@ -317,7 +317,7 @@ impl Reader {
     }
 
     /// Gives each command of a script its own result. If the output cannot be divided, the script is one step.
-    fn close_script(&mut self, id: &str, output: String, place: Place) {
+    fn close_script(&mut self, id: &str, output: String, place: MessagePosition) {
         let calls = self.open.extract_if(.., |(open, _)| open == id);
         let commands: Vec<String> = calls.map(|(_, command)| command).collect();
         let mut push = |action, output| {
@@ -335,7 +335,7 @@ impl Reader {
     }
 
     /// A result without its call, which a client has trimmed away, gets no action.
-    fn close(&mut self, id: &str, output: String, is_error: bool, place: Place) {
+    fn close(&mut self, id: &str, output: String, is_error: bool, place: MessagePosition) {
         let by_id = self.open.iter().position(|(open, _)| open == id);
         let at = by_id.or_else(|| self.open.iter().position(|(open, _)| open.is_empty() || id.is_empty()));
         let action = at.map(|at| self.open.remove(at).1).unwrap_or_default();

@@ -5,7 +5,7 @@ use super::{
     error::{ArchiveError, ItemError},
     file_name,
     harbor::TrialFile,
-    input::{Source, Verifier, damaged, read_item, read_json},
+    input::{ImportFile, Verifier, damaged, read_item, read_json},
     inspect_ai,
     parts::Parts,
     read_source,
@@ -34,7 +34,7 @@ struct Member<'a> {
     path: &'a Path,
 }
 
-impl Source for Member<'_> {
+impl ImportFile for Member<'_> {
     fn path(&self) -> &Path {
         self.path
     }

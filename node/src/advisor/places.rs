@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use folklore_protocol::LessonId;
 use folklore_store::lesson_class::Classified;
 
-use super::{Advice, Advisor, Occasion};
+use super::{AdviceSearch, Advisor, Occasion};
 use crate::{
     recall::{BUDGET, Seen, Selection, UsualHosts, compact},
     scope::{Host, HostDigest},
@@ -18,13 +18,13 @@ pub(crate) const RUN_BUDGET: usize = 96_000;
 
 impl Advisor<'_> {
     /// What the run lacks of the parts that it begins with.
-    pub fn playbook(&mut self, task: &str) -> Option<Advice> {
+    pub fn playbook(&mut self, task: &str) -> Option<AdviceSearch> {
         let selection = self.select_playbook(task)?;
         Some(self.give_parts(selection, PLAYBOOK_BUDGET))
     }
 
     /// The routines that belong to the texts which a run got before it named its tools.
-    pub fn missed_routines(&mut self, task: &str) -> Vec<Advice> {
+    pub fn missed_routines(&mut self, task: &str) -> Vec<AdviceSearch> {
         let mut advice = Vec::new();
         if !self.audience.offered.has_script_tool() {
             return advice;
@@ -51,7 +51,7 @@ impl Advisor<'_> {
     }
 
     /// What the run lacks of the parts of the hosts that its prompt names, or its call has visited.
-    pub(super) fn hosts(&mut self, occasion: &Occasion<'_>) -> Option<Advice> {
+    pub(super) fn hosts(&mut self, occasion: &Occasion<'_>) -> Option<AdviceSearch> {
         let environment = self.audience.environment();
         if !self.gets_places() && environment.is_none() {
             return None;
@@ -78,7 +78,7 @@ impl Advisor<'_> {
     }
 
     /// What the run lacks of the parts of hosts, which are given in the `forms` that lessons have.
-    pub fn at_hosts(&mut self, forms: &[Host]) -> Option<Advice> {
+    pub fn at_hosts(&mut self, forms: &[Host]) -> Option<AdviceSearch> {
         if forms.is_empty() {
             return None;
         }
@@ -98,7 +98,7 @@ impl Advisor<'_> {
     }
 
     /// Those of these parts that a run at their place gets.
-    pub fn parts_among(&mut self, ids: Vec<LessonId>) -> Advice {
+    pub fn parts_among(&mut self, ids: Vec<LessonId>) -> AdviceSearch {
         self.omit_playbook();
         self.give_parts(self.selector().among(ids.into_iter()), PLAYBOOK_BUDGET)
     }
@@ -141,7 +141,7 @@ impl Advisor<'_> {
     }
 
     /// Leaves room for the task's block within the size that the caller has asked for.
-    fn give_parts(&mut self, selection: Selection, room: usize) -> Advice {
+    fn give_parts(&mut self, selection: Selection, room: usize) -> AdviceSearch {
         let room = self.total_budget.map_or(room, |total| total.saturating_sub(BUDGET));
         let advice = self.give_within(selection, room);
         if let (Some(total), Some(text)) = (&mut self.total_budget, &advice.text) {

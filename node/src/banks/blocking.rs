@@ -37,14 +37,14 @@ impl BlockingPool {
 }
 
 /// Lets a limited number of blocking threads through at once.
-pub(crate) struct Gate {
+pub(crate) struct ThreadLimit {
     free: Mutex<usize>,
     freed: Condvar,
 }
 
-pub(crate) struct Turn<'a>(&'a Gate);
+pub(crate) struct Turn<'a>(&'a ThreadLimit);
 
-impl Gate {
+impl ThreadLimit {
     pub const fn new(width: usize) -> Self {
         Self { free: Mutex::new(width), freed: Condvar::new() }
     }

@@ -50,7 +50,7 @@ fn recorded_mark(environment: Environment) -> NameHash {
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) enum GradeQuestion {
-    /// Answered with an [`Offer`] by each member that has the run.
+    /// Answered with an [`GradeOffer`] by each member that has the run.
     Find(RunQuery),
     /// A part of the encrypted grade for an offer. Answered with bytes: none, or after the last part the encrypted result.
     Piece { offer: ExchangeKey, bytes: Vec<u8>, is_last: bool },
@@ -99,7 +99,7 @@ pub(crate) struct Namesake {
 
 /// A member's offer to take one grade for a run that it has.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-pub(crate) struct Offer {
+pub(crate) struct GradeOffer {
     pub key: ExchangeKey,
     /// The time since the run began, or since the latest step of a gateway's run. It does not depend on how
     /// the member's clock is set.

@@ -27,7 +27,7 @@ use super::{
     blocking::BlockingPool,
     engine::{TaskAnswers, decode_reply},
     peer_query::outgoing,
-    run_questions::Question,
+    run_questions::RunQuestion,
     service::Banks,
 };
 use crate::{
@@ -130,7 +130,7 @@ impl RemoteRuns {
     /// Asks the neighbours directly, which every release understands, and all other members in a survey.
     async fn ask_members(&self, bank: BankId, names: Vec<TaskName>, within_ms: u64) -> ApiResult<TaskAnswers> {
         let engine = &self.banks.engine;
-        let question = Question::Attempts(names.clone());
+        let question = RunQuestion::Attempts(names.clone());
         let asking = try_join(engine.ask_attempts(bank, names, within_ms), engine.survey(bank, &question, within_ms));
         let (mut found, survey) = asking.await?;
         for reply in survey.replies {
@@ -211,7 +211,7 @@ impl RemoteRuns {
             }
         }
         // Asking for one byte finds the members that have the run, and a route to each.
-        let question = Question::Attempt { run: digest, offset: 0, bytes: 1 };
+        let question = RunQuestion::Attempt { run: digest, offset: 0, bytes: 1 };
         let replies = engine.survey(bank.id, &question, api::DEFAULT_DEADLINE_MS).await?.replies;
         for holder in replies.iter().filter(|reply| !reply.payload.is_empty()) {
             let fetched = self.fetch_relayed(bank.id, digest, &holder.route, end_ms).await?;
@@ -235,7 +235,7 @@ impl RemoteRuns {
     ) -> ApiResult<Option<Vec<u8>>> {
         let mut bytes = Vec::new();
         while bytes.len() <= MAX_GIVEN_RUN_BYTES {
-            let question = Question::Attempt { run, offset: bytes.len() as u32, bytes: u32::MAX };
+            let question = RunQuestion::Attempt { run, offset: bytes.len() as u32, bytes: u32::MAX };
             let reply = self.banks.engine.ask_member(bank, route, &question, self.time_left_ms(end_ms)).await?;
             let Some((piece, left)): Option<(Vec<u8>, u32)> = reply else { break };
             bytes.extend(piece);

@@ -19,7 +19,7 @@ use super::{
     blocking::wait,
     engine::decode_reply,
     handovers::branch_id,
-    run_questions::{Question, RunFilter, RunListing},
+    run_questions::{RunFilter, RunListing, RunQuestion},
     service::Banks,
 };
 use crate::api::ApiResult;
@@ -69,7 +69,7 @@ impl RunCopy {
     }
 
     fn head(&self, banks: &Banks) -> ApiResult<Option<(RunHead, RunAbout)>> {
-        let question = Question::Head(self.branch);
+        let question = RunQuestion::Head(self.branch);
         Ok(wait(banks.engine.ask_member(self.info.bank, &self.route, &question, PIECE_TIMEOUT_MS))?)
     }
 
@@ -90,7 +90,7 @@ impl RunCopy {
         let mut total = 0;
         while steps.len() < count {
             let question =
-                Question::Steps { branch: self.branch, from: steps.len() as u32 + 1, offset: partial.len() as u32 };
+                RunQuestion::Steps { branch: self.branch, from: steps.len() as u32 + 1, offset: partial.len() as u32 };
             let reply = wait(banks.engine.ask_member(self.info.bank, &self.route, &question, PIECE_TIMEOUT_MS))?;
             let pieces: Vec<StepPiece> = reply.unwrap_or_default();
             let received: usize = pieces.iter().map(|piece| piece.bytes.len()).sum();
@@ -128,7 +128,7 @@ pub(crate) fn find_remote(
     filter: RunFilter,
     within_ms: u64,
 ) -> ApiResult<RemoteCopies> {
-    let outcome = wait(banks.engine.survey(bank.id, &Question::Runs(filter), within_ms))?;
+    let outcome = wait(banks.engine.survey(bank.id, &RunQuestion::Runs(filter), within_ms))?;
     let roster = banks.roster(bank);
     let answered = outcome.replies.iter().map(|reply| reply.member).collect();
     let mut found = RemoteCopies { copies: Vec::new(), answered, is_complete: outcome.is_complete };
@@ -168,7 +168,7 @@ pub(crate) fn await_first_sync(banks: &Banks, bank: &BankId) -> ApiResult<()> {
 pub(crate) fn confirm_deletion(banks: &Banks, run: &RunInfo) -> ApiResult<bool> {
     let key = RunKey(run.id.0);
     let Some(holders) = wait(banks.engine.run_holders(run.bank, key))? else { return Ok(false) };
-    let question = Question::DeleteCopy(key);
+    let question = RunQuestion::DeleteCopy(key);
     let routes = holders.iter().map(std::slice::from_ref);
     let asking =
         routes.map(|route| banks.engine.ask_member::<bool>(run.bank, route, &question, CONFIRMATION_TIMEOUT_MS));

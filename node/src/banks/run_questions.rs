@@ -19,7 +19,7 @@ use super::{grade_questions::GradeQuestion, handovers::branch_id};
 pub(crate) const MAX_FILTER_IDS: usize = 200;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) enum Question {
+pub(crate) enum RunQuestion {
     /// Answered with a [`RunListing`].
     Runs(RunFilter),
     /// Answered with the head and the metadata of an open branch.

@@ -24,7 +24,7 @@ use crate::{
     sharing::transfer::{
         backup::{self, Restored},
         cannot,
-        container::{Container, Kind},
+        container::{Container, ContainerKind},
         revocations::Revocations,
     },
 };
@@ -61,7 +61,7 @@ pub(super) async fn backup(args: BackupArgs, context: &mut Context) -> ApiResult
         context.out.note(&format!("warning: cannot make the backup private: {error}"));
     }
     write(&dir, &mut out.file()).await?;
-    Container::verify(Kind::Backup, out.file()).map_err(&failed)?;
+    Container::verify(ContainerKind::Backup, out.file()).map_err(&failed)?;
     let size = out.commit().and_then(|file| file.metadata()).map_err(&failed)?.len();
     context.show_own(&json!({"file": file.to_string_lossy(), "bytes": size}), |_| {
         format!("wrote {} ({}); keep it secret: it contains this node's private key", file.display(), bytes(size))

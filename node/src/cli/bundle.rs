@@ -24,7 +24,7 @@ use crate::{
     sharing::transfer::{
         armor::{self, MAX_TEXT_BYTES},
         bundle, cannot,
-        container::{Container, Kind},
+        container::{Container, ContainerKind},
         playbook_contribution::AnyContribution,
     },
 };
@@ -85,7 +85,7 @@ fn open(path: &Path, stdin: &mut dyn Read) -> ApiResult<Input> {
     let mut head = Vec::new();
     (&mut *input).take(MAX_TEXT_BYTES as u64 + 1).read_to_end(&mut head).map_err(&failed)?;
     // An issue may well begin with this command, whose first words are also those of a bundle.
-    if !Kind::Bundle.starts(&head) || head.starts_with(b"folklore bundle read") {
+    if !ContainerKind::Bundle.starts(&head) || head.starts_with(b"folklore bundle read") {
         return Ok(Input::Contribution(armor::read(&head).map_err(&failed)?));
     }
     // A pipe cannot be opened again.
@@ -117,7 +117,7 @@ async fn write(path: &Path, bank: Option<String>, context: &mut Context) -> ApiR
 async fn read(path: &Path, mut file: File, context: &mut Context) -> ApiResult<u8> {
     let failed = cannot(format!("read {}", path.display()));
     // The daemon checks again. This keeps a mistaken file, such as a backup, from leaving the machine.
-    Container::verify(Kind::Bundle, &file).map_err(&failed)?;
+    Container::verify(ContainerKind::Bundle, &file).map_err(&failed)?;
     file.rewind().map_err(&failed)?;
     let answer = context.client()?.post_file("bundle/read", file).await?;
     context.show(&answer, |report: &BundleReport| {

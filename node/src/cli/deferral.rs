@@ -7,27 +7,27 @@ use crate::{
     api::{ApiError, ErrorCode},
     interfaces::{
         client::Client,
-        hooks::{Call, Daemon},
+        hooks::{Daemon, DeferredCommand},
     },
 };
 
 /// Whether a hook can repeat a command.
 pub(super) enum Deferral {
-    Possible(Call),
+    Possible(DeferredCommand),
     Impossible,
 }
 
 impl Deferral {
     /// `None` unless the command is one that agents are invited to run.
     pub fn of(command: &Command, args: &[OsString]) -> Option<Self> {
-        if env::var_os("AI_AGENT").is_some_and(|agent| agent == Call::REPEATING_AGENT) {
+        if env::var_os("AI_AGENT").is_some_and(|agent| agent == DeferredCommand::REPEATING_AGENT) {
             return None;
         }
         match command {
             Command::Teach(teach) if teach.reads_stdin() => Some(Self::Impossible),
             Command::Teach(_) | Command::Rate(_) => {
                 let words: Vec<String> = args.iter().skip(1).map(|word| word.to_string_lossy().into_owned()).collect();
-                Some(Call::of(&words).map_or(Self::Impossible, Self::Possible))
+                Some(DeferredCommand::of(&words).map_or(Self::Impossible, Self::Possible))
             }
             _ => None,
         }

@@ -22,7 +22,7 @@ use crate::{
     },
     interfaces::{
         client::{Client, detach},
-        gateway::{self, DaemonWatch, OwnToken, Settings, Upstream},
+        gateway::{self, DaemonWatch, GatewayOptions, OwnToken, Upstream},
         hooks::Relay,
         http::ProxyListener,
     },
@@ -131,7 +131,7 @@ async fn serve(args: GatewayArgs, context: &mut Context) -> ApiResult<()> {
         Err(error) => context.out.note(&format!("folklore: warning: requests get no lessons for now: {error}")),
         Ok(resolved) => context.out.note(&destination(&resolved, bank.is_some())),
     }
-    let settings = Settings {
+    let settings = GatewayOptions {
         bank,
         project,
         assume_task: args.assume_task,

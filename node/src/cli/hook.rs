@@ -15,7 +15,7 @@ use serde_json::Value;
 use super::{Cli, Context, Global};
 use crate::{
     api::{ApiError, ApiResult},
-    interfaces::hooks::{ClientError, Deadline, Drops, Ending, FailureLog, Progress, Source, client},
+    interfaces::hooks::{Deadline, DeliveryProgress, Drops, FailureLog, HookClientError, HookExit, HookSource, client},
     sharing::mailbox::SandboxTeams,
     timing,
     workspace::coding_agents::Agent,
@@ -82,12 +82,12 @@ fn respond(HookArgs { client, mut bank, checkout }: HookArgs, context: &mut Cont
     let home = context.data()?;
     let remote = context.remote()?;
     let drops = Drops::new(&home, remote.is_some());
-    let progress = Progress::default();
+    let progress = DeliveryProgress::default();
     if matches!(input, Err(Failure::Error(_))) {
         progress.omit(1);
     }
-    let source = if checkout { Source::Repository } else { Source::Machine };
-    let options = client::Options {
+    let source = if checkout { HookSource::Repository } else { HookSource::Machine };
+    let options = client::HookOptions {
         bank,
         remote,
         environment: context.environment,
@@ -99,10 +99,10 @@ fn respond(HookArgs { client, mut bank, checkout }: HookArgs, context: &mut Cont
         output.map_or(Ok(()), |output| print(&output, context).map_err(Failure::Error))
     });
     let ending = match &result {
-        Ok(()) if !context.out.is_broken() => Ending::Replied,
+        Ok(()) if !context.out.is_broken() => HookExit::Replied,
         // A person who tries the command at a terminal has sent no event.
-        Err(Failure::Abandoned(_)) if !io::stdin().is_terminal() => Ending::Abandoned,
-        _ => Ending::Failed,
+        Err(Failure::Abandoned(_)) if !io::stdin().is_terminal() => HookExit::Abandoned,
+        _ => HookExit::Failed,
     };
     if let Some(casualties) = progress.casualties(ending) {
         let usual = Instant::now() + timing::limit(BOOKKEEPING);
@@ -119,11 +119,11 @@ fn respond(HookArgs { client, mut bank, checkout }: HookArgs, context: &mut Cont
 /// Delivers the event in `input`, and returns the object to print, if any.
 fn handle(
     agent: Agent,
-    mut options: client::Options,
+    mut options: client::HookOptions,
     home: PathBuf,
     input: Vec<u8>,
     start: Instant,
-    progress: Progress,
+    progress: DeliveryProgress,
 ) -> Result<Option<Value>, Failure> {
     if options.remote.is_none() {
         let home = home.clone();
@@ -168,7 +168,7 @@ impl Failure {
 fn before<T: Send + 'static>(
     deadline: Deadline,
     awaited: &str,
-    work: impl FnOnce() -> Result<T, ClientError> + Send + 'static,
+    work: impl FnOnce() -> Result<T, HookClientError> + Send + 'static,
 ) -> Result<T, Failure> {
     let (sender, receiver) = mpsc::channel();
     thread::Builder::new()

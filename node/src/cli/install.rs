@@ -17,8 +17,8 @@ use crate::{
     interfaces::{
         hooks::FailureLog,
         install::{
-            HookCommand, McpCommand, Scope, Setup, hooks_file, mcp_file, remove_duplicates, set_hooks, set_mcp_server,
-            set_up_checkout,
+            CheckoutSetup, HookCommand, InstallScope, McpCommand, hooks_file, mcp_file, remove_duplicates, set_hooks,
+            set_mcp_server, set_up_checkout,
         },
     },
     workspace::coding_agents::Agent,
@@ -112,7 +112,11 @@ impl Target {
     }
 
     /// Installs the commands, or with `None` removes them. No file is written if one is invalid.
-    fn edit(&self, scope: Scope<'_>, installation: Option<(&Setup, (&HookCommand, &McpCommand))>) -> ApiResult<Edit> {
+    fn edit(
+        &self,
+        scope: InstallScope<'_>,
+        installation: Option<(&CheckoutSetup, (&HookCommand, &McpCommand))>,
+    ) -> ApiResult<Edit> {
         let (client, (setup, commands)) = (self.client, installation.unzip());
         let edit_hooks = |dry_run| set_hooks(client, scope, commands.map(|(hook, _)| hook), dry_run);
         let edit_mcp = |dry_run| if self.no_mcp { Ok(false) } else { set_mcp_server(client, scope, commands, dry_run) };
@@ -150,8 +154,8 @@ pub(super) async fn install(args: InstallArgs, context: &mut Context) -> ApiResu
     reflection::check(&args, context)?;
     let sharing = bank::choose(&args, context).await?;
     let (project, remote, bank) = (target.project_dir()?, remote.as_ref(), sharing.bank_id());
-    let scope = Scope::choose(target.client, project.as_deref());
-    let is_portable = matches!(scope, Scope::Shared(_));
+    let scope = InstallScope::choose(target.client, project.as_deref());
+    let is_portable = matches!(scope, InstallScope::Shared(_));
     let (command, server) = if is_portable {
         (HookCommand::portable(target.client), McpCommand::portable(target.client))
     } else {
@@ -161,7 +165,7 @@ pub(super) async fn install(args: InstallArgs, context: &mut Context) -> ApiResu
         )
     };
     let (url, ca_file) = (remote.map(ToString::to_string), remote.and_then(|it| it.ca_file()).map(Into::into));
-    let setup = Setup { data, url, ca_file, bank: bank.map(Into::into), ci: false };
+    let setup = CheckoutSetup { data, url, ca_file, bank: bank.map(Into::into), ci: false };
     let edit = target.edit(scope, Some((&setup, (&command, &server))))?;
     let approved_tools: &[&str] = if target.no_mcp { &[] } else { &Agent::APPROVED_TOOLS };
     let (command, transcripts) = (command.to_string(), import::Report::default());
@@ -197,12 +201,12 @@ pub(super) fn connect(client: Agent, context: &Context) -> ApiResult<()> {
     let (hook, server) =
         (HookCommand::new(client, &program, &data, None, None)?, McpCommand::new(&program, &data, None, None)?);
     let target = Target { client, project: false, no_mcp: false, dry_run: false };
-    let setup = Setup { data, url: None, ca_file: None, bank: None, ci: false };
-    target.edit(Scope::choose(client, None), Some((&setup, (&hook, &server)))).map(drop)
+    let setup = CheckoutSetup { data, url: None, ca_file: None, bank: None, ci: false };
+    target.edit(InstallScope::choose(client, None), Some((&setup, (&hook, &server)))).map(drop)
 }
 
 pub(super) fn uninstall(target: &Target, context: &mut Context) -> ApiResult<u8> {
-    let edit = target.edit(Scope::choose(target.client, target.project_dir()?.as_deref()), None)?;
+    let edit = target.edit(InstallScope::choose(target.client, target.project_dir()?.as_deref()), None)?;
     if let (false, Ok(dir)) = (target.dry_run, context.data()) {
         FailureLog::new(&dir, target.client).reset();
     }
@@ -243,12 +247,12 @@ fn token_forwarding(client: Agent) -> Option<&'static str> {
     }
 }
 
-fn version_control_note(scope: Scope<'_>) -> Option<&'static str> {
+fn version_control_note(scope: InstallScope<'_>) -> Option<&'static str> {
     match scope {
-        Scope::User => None,
-        Scope::Folder(_) => Some("The command holds paths of this machine, so keep it out of version control."),
-        Scope::Local(_) => Some("These settings are yours alone, and git ignores them."),
-        Scope::Shared(_) => {
+        InstallScope::User => None,
+        InstallScope::Folder(_) => Some("The command holds paths of this machine, so keep it out of version control."),
+        InstallScope::Local(_) => Some("These settings are yours alone, and git ignores them."),
+        InstallScope::Shared(_) => {
             Some("You can commit these files. In another clone they do nothing until this command is run there.")
         }
     }
@@ -257,7 +261,7 @@ fn version_control_note(scope: Scope<'_>) -> Option<&'static str> {
 fn text(
     Installed { edit, command, approved_tools, sharing, .. }: &Installed,
     target: &Target,
-    scope: Scope<'_>,
+    scope: InstallScope<'_>,
 ) -> String {
     let action = edit.action();
     let parts = if target.no_mcp { "hooks" } else { "hooks and the MCP server" };

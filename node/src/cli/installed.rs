@@ -12,7 +12,7 @@ use crate::{
     config::{home::Home, private_files as files},
     interfaces::{
         client::{Client, detach},
-        install::{InstalledHook, Scope, hooks_file, installed_hooks},
+        install::{InstallScope, InstalledHook, hooks_file, installed_hooks},
     },
     workspace::coding_agents::Agent,
 };
@@ -79,7 +79,7 @@ pub(super) fn connected_agents(context: &Context) -> String {
 
 /// Whether a hook is in the user's settings, and not in a project's.
 pub(super) fn is_users(agent: Agent, hook: &InstalledHook) -> bool {
-    hooks_file(agent, Scope::User).is_ok_and(|file| file == hook.settings)
+    hooks_file(agent, InstallScope::User).is_ok_and(|file| file == hook.settings)
 }
 
 pub(super) fn uses_home(hook: &InstalledHook, dir: &Path) -> bool {

@@ -21,7 +21,7 @@ use crate::{
     environment::Environment,
     interfaces::{
         client::{Client, detach::Invocation, outdated, remote::Remote, typed},
-        mcp::{Backend, Operation, Server, Workspace},
+        mcp::{McpBackend, McpServer, Operation, Workspace},
     },
     workspace::coding_agents::Agent,
 };
@@ -55,7 +55,7 @@ pub(super) async fn run(mut args: McpArgs, context: &mut Context) -> ApiResult<u
     };
     let home = if let Location::Home(home) = &location { Some(home.clone()) } else { None };
     let daemon = Daemon { location, environment: context.environment, client: Mutex::default() };
-    serve(Server::new(daemon, args.bank).in_workspace(Workspace::new(args.project, home))).await
+    serve(McpServer::new(daemon, args.bank).in_workspace(Workspace::new(args.project, home))).await
 }
 
 /// Serves a clone that is not set up. A client would report a server that exits as broken.
@@ -126,7 +126,7 @@ async fn connect_local(home: &Path) -> ApiResult<Client> {
     Client::find(home)
 }
 
-impl Backend for Daemon {
+impl McpBackend for Daemon {
     async fn execute<Q: Operation>(&self, request: Q) -> ApiResult<Q::Response> {
         let cached = self.client.lock().clone();
         if let Some(client) = cached {

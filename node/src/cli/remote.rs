@@ -7,7 +7,7 @@ use clap::{ArgMatches, Args, ValueHint, parser::ValueSource};
 use super::{Command, Context};
 use crate::{
     api::{ApiError, ApiResult},
-    interfaces::{client::remote::Remote, install::Setup},
+    interfaces::{client::remote::Remote, install::CheckoutSetup},
     sharing::mailbox::SandboxTeams,
     workspace::{coding_agents::Agent, project::Project},
 };
@@ -60,19 +60,19 @@ impl Context {
     /// if the checkout is not set up.
     pub(super) fn enter_checkout(&mut self, agent: Agent, dir: Option<&Path>, bank: &mut Option<String>) -> bool {
         let dir = dir.unwrap_or(Path::new("."));
-        let Some(setup) = Setup::find(agent, dir).or_else(|| self.sandbox_setup(dir)) else { return false };
+        let Some(setup) = CheckoutSetup::find(agent, dir).or_else(|| self.sandbox_setup(dir)) else { return false };
         let ca_file = setup.ca_file.map(Into::into).or(self.remote.ca_file.take());
         (self.data, self.remote, *bank) = (Some(setup.data), RemoteArgs { url: setup.url, ca_file }, setup.bank);
         true
     }
 
     /// A sandbox may get a fresh clone beside a cached home, which has joined the project's team with `--ci`.
-    fn sandbox_setup(&self, dir: &Path) -> Option<Setup> {
+    fn sandbox_setup(&self, dir: &Path) -> Option<CheckoutSetup> {
         let data = self.data().ok()?;
         let teams = SandboxTeams::load(&data);
         if teams.is_empty() || teams.bank_of(&Project::of(dir)).is_none() {
             return None;
         }
-        Some(Setup::of_sandbox(data))
+        Some(CheckoutSetup::of_sandbox(data))
     }
 }

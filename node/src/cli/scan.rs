@@ -17,7 +17,7 @@ use super::{Context, EXIT_SKIPPED};
 use crate::{
     api::{ApiError, ApiResult},
     config::induction::PROVIDERS,
-    learning::scan::{self, Options, Scan},
+    learning::scan::{self, Scan, ScanOptions},
     workspace::{
         coding_agents::{Agent, find_transcripts, transcripts_dir},
         project::{OPT_OUT_FILE, Project},
@@ -62,7 +62,7 @@ pub(super) async fn run(args: ScanArgs, context: &mut Context) -> ApiResult<u8> 
     if is_remote && args.learn.is_some() {
         return Err(ApiError::bad_request("--learn needs a local daemon, which keeps transcripts from peers"));
     }
-    let options = Options {
+    let options = ScanOptions {
         within: args.project.then(|| folder(&".".into())).transpose()?,
         as_project: args.as_project.as_ref().map(folder).transpose()?,
     };
@@ -110,7 +110,7 @@ fn given_files(paths: &[PathBuf]) -> ApiResult<Vec<Found>> {
 }
 
 /// Scans with a progress bar.
-pub(super) fn read(files: Vec<Found>, options: &Options, context: &Context) -> Scan {
+pub(super) fn read(files: Vec<Found>, options: &ScanOptions, context: &Context) -> Scan {
     let bar = context.progress_bar("Reading transcripts {bar:30} {percent}%");
     bar.iter().for_each(|bar| bar.set_length(2 * files.iter().map(scan::size).sum::<u64>()));
     scan::scan(files, options, &|bytes| bar.iter().for_each(|bar| bar.inc(bytes)))

@@ -18,7 +18,7 @@ use super::{
 use crate::{
     api::{ApiResult, Author, ClaimView, DEFAULT_CLAIMS_LIMIT, MAX_CLAIMS_LIMIT, ShowRequest, ShowResponse},
     interfaces::client::typed,
-    recall::authorship::Writer,
+    recall::authorship::LessonAuthor,
     scripts::routine::call_name_of,
     timing,
     workspace::project::{Checkout, ProjectHistory, anchors, lack_notice},
@@ -119,7 +119,7 @@ fn member(node: &str, members: &[Author]) -> String {
 /// Like [`member`], with what wrote the lesson there according to `claims`.
 fn teacher(node: &str, members: &[Author], claims: &[ClaimView]) -> String {
     let teaching = claims.iter().filter(|it| it.author == node).find_map(|it| it.evidence.as_ref());
-    let writer = teaching.map_or(Writer::Unknown, |evidence| Writer::named(&evidence.induced_by)).kind();
+    let writer = teaching.map_or(LessonAuthor::Unknown, |evidence| LessonAuthor::named(&evidence.induced_by)).kind();
     match members.iter().find(|it| it.node == node && it.own) {
         Some(own) => written_by(own, writer),
         None => writer.qualify(&member(node, members)),
@@ -129,7 +129,7 @@ fn teacher(node: &str, members: &[Author], claims: &[ClaimView]) -> String {
 /// A node also rates and withdraws lessons by itself, so it is "you" only in the claims that a person must have made.
 fn claimant(claim: &ClaimView, members: &[Author]) -> String {
     let is_persons = match &claim.evidence {
-        Some(evidence) => Writer::named(&evidence.induced_by) == Writer::Person,
+        Some(evidence) => LessonAuthor::named(&evidence.induced_by) == LessonAuthor::Person,
         None => ["endorsed", "disputed"].contains(&claim.claim.as_str()),
     };
     let is_own = members.iter().any(|it| it.node == claim.author && it.own);

@@ -23,7 +23,7 @@ use crate::{
     },
     config::home::Home,
     interfaces::client::typed,
-    sharing::mailbox::{invitation::Invitation, team_bank},
+    sharing::mailbox::{invitation::TeamInvitation, team_bank},
     workspace::project::{Project, TeamFile},
 };
 
@@ -122,7 +122,7 @@ pub(super) async fn run(command: TeamCommand, context: &mut Context) -> ApiResul
 fn dismiss(context: &mut Context) -> ApiResult<u8> {
     let file = current_project().map(|project| TeamFile::read(&project.root)).transpose()?.flatten();
     let file = file.ok_or_else(|| ApiError::not_found(format!("this checkout has no {}", TeamFile::NAME)))?;
-    Invitation::new(&context.data()?, &file.bank).dismiss()?;
+    TeamInvitation::new(&context.data()?, &file.bank).dismiss()?;
     let text = "Conversations will not invite you to this team again. 'folklore team join' still joins it.";
     context.show_own(&serde_json::json!({ "dismissed": file.bank }), |_| text.into())
 }
@@ -145,7 +145,7 @@ async fn mailboxes(route: &str, request: &MailboxRequest, context: &Context) -> 
 fn has_mailboxes(context: &Context) -> bool {
     context
         .data()
-        .is_ok_and(|dir| !crate::sharing::mailbox::Settings::load(&Home::at(&dir)).is_ok_and(|all| all.is_empty()))
+        .is_ok_and(|dir| !crate::sharing::mailbox::JoinedMailbox::load(&Home::at(&dir)).is_ok_and(|all| all.is_empty()))
 }
 
 /// Syncs the local home's mailboxes for `folklore sync`.

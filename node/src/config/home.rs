@@ -17,7 +17,7 @@ mod serving;
 mod tokens;
 
 pub(crate) use self::{
-    damage::Damage,
+    damage::DamagedFile,
     directory::{IDENTITY, STORE},
     identity::refuse_secret,
     manifest::Membership,

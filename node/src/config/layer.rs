@@ -30,18 +30,18 @@ pub(super) type Layer = BTreeMap<String, SourcedValue>;
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct SourcedValue {
     pub value: Value,
-    pub source: Source,
+    pub source: SettingSource,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Source {
+pub(super) enum SettingSource {
     Default,
     File { path: PathBuf, line: usize },
     Variable(String),
     Flag,
 }
 
-impl fmt::Display for Source {
+impl fmt::Display for SettingSource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Default => f.write_str("default"),
@@ -52,7 +52,7 @@ impl fmt::Display for Source {
     }
 }
 
-impl Source {
+impl SettingSource {
     pub fn error(&self, key: &str, reason: impl fmt::Display) -> ApiError {
         ApiError::bad_request(format!("{self}: {}", describe(key, reason)))
     }
@@ -60,7 +60,7 @@ impl Source {
 
 impl SourcedValue {
     /// Makes a path absolute, because a background daemon changes its working directory.
-    pub fn new(kind: Kind, mut value: Value, source: Source, base: &Path) -> Self {
+    pub fn new(kind: Kind, mut value: Value, source: SettingSource, base: &Path) -> Self {
         if let (Kind::Path, Some(path)) = (kind, value.as_str())
             && let Ok(path) = std::path::absolute(base.join(path))
         {
@@ -83,7 +83,7 @@ pub(crate) fn read_text(path: &Path) -> io::Result<String> {
 
 pub(super) fn from_toml(path: &Path, text: &str) -> ApiResult<Layer> {
     let line_at = |offset: usize| text.bytes().take(offset).filter(|byte| *byte == b'\n').count();
-    let source_at = |offset| Source::File { path: path.to_owned(), line: line_at(offset) + 1 };
+    let source_at = |offset| SettingSource::File { path: path.to_owned(), line: line_at(offset) + 1 };
     // The parser's own rendering quotes the line, which may hold a ticket.
     let root = DeTable::parse(text).map_err(|error| {
         let offset = error.span().map_or(0, |span| span.start);
@@ -152,13 +152,13 @@ pub(super) fn from_variables(variables: impl Iterator<Item = (String, String)>) 
     for (name, text) in variables.filter(|(name, text)| name.starts_with("FOLKLORE_") && !text.trim().is_empty()) {
         if let Some((key, setting)) = Setting::for_variable(&name) {
             let value = setting.kind.parse(&text);
-            let source = Source::Variable(name);
+            let source = SettingSource::Variable(name);
             setting.kind.check(&value).map_err(|reason| source.error(&key, reason))?;
             layer.insert(key, SourcedValue::new(setting.kind, value, source, Path::new("")));
         } else if let Some(key) = RETIRED.into_iter().find(|key| variable(key) == name) {
             layer.insert(
                 key.to_owned(),
-                SourcedValue { value: Kind::Bool.parse(&text), source: Source::Variable(name) },
+                SourcedValue { value: Kind::Bool.parse(&text), source: SettingSource::Variable(name) },
             );
         } else if resembles_setting(&name) {
             ignored.push(name);
@@ -181,7 +181,7 @@ pub(super) fn from_flags(matches: &ArgMatches) -> Layer {
             && let Some(setting) = Setting::find(key)
             && let Some(value) = flag_value(matches, setting)
         {
-            layer.insert(key.to_owned(), SourcedValue::new(setting.kind, value, Source::Flag, Path::new("")));
+            layer.insert(key.to_owned(), SourcedValue::new(setting.kind, value, SettingSource::Flag, Path::new("")));
         }
     }
     layer

@@ -16,7 +16,7 @@ use super::{
     declare::Setting,
     induction::is_same_address,
     kind::Kind,
-    layer::{self, Layer, Source, SourcedValue},
+    layer::{self, Layer, SettingSource, SourcedValue},
     schema::{RETIRED, section_of},
     toml_file,
 };
@@ -70,7 +70,7 @@ impl Sources {
         let mut merged = self.entries.clone();
         merged.retain(|key, _| !self.is_discarded(key, &higher));
         for (key, SourcedValue { value, source }) in &mut higher {
-            if *source == Source::Flag
+            if *source == SettingSource::Flag
                 && Setting::find(key).is_some_and(|setting| setting.flag_extends)
                 && let (Value::Array(items), Some(Value::Array(lower))) = (value, self.value(key))
             {
@@ -135,7 +135,8 @@ impl Sources {
     /// Leaves flags to the daemon, whose errors name the missing flag.
     pub(super) fn check_requirements(&self) -> ApiResult<()> {
         for Setting { key, needs, when, .. } in Setting::all().filter(|setting| !setting.needs.is_empty()) {
-            let Some(SourcedValue { value, source: Source::File { .. } | Source::Variable(_) }) = self.entries.get(key)
+            let Some(SourcedValue { value, source: SettingSource::File { .. } | SettingSource::Variable(_) }) =
+                self.entries.get(key)
             else {
                 continue;
             };
@@ -186,7 +187,7 @@ impl Sources {
     }
 
     pub fn is_flag(&self, key: &str) -> bool {
-        self.entries.get(key).is_some_and(|entry| entry.source == Source::Flag)
+        self.entries.get(key).is_some_and(|entry| entry.source == SettingSource::Flag)
     }
 
     /// Whether a flag asks for something that a running daemon may lack. Any port satisfies `--http 127.0.0.1:0`.
@@ -199,13 +200,13 @@ impl Sources {
     pub(super) fn flags_lack_provider(&self, section: &str) -> bool {
         let mut entries = self.entries_of(section).peekable();
         entries.peek().is_some()
-            && entries.all(|(_, entry)| entry.source == Source::Flag)
+            && entries.all(|(_, entry)| entry.source == SettingSource::Flag)
             && !self.is_set(&format!("{section}.provider"))
     }
 
     /// An error that names a key and where it was set.
     pub fn error(&self, key: &str, reason: impl fmt::Display) -> ApiError {
-        self.entries.get(key).map_or(&Source::Default, |entry| &entry.source).error(key, reason)
+        self.entries.get(key).map_or(&SettingSource::Default, |entry| &entry.source).error(key, reason)
     }
 
     pub fn warnings(&self) -> impl Iterator<Item = String> {
@@ -218,14 +219,14 @@ impl Sources {
 
     /// The retired keys that the file turns on, and that can therefore go without changing anything.
     pub fn redundant_keys(&self) -> Vec<&'static str> {
-        let is_on = |entry: &SourcedValue| entry.value == true && matches!(entry.source, Source::File { .. });
+        let is_on = |entry: &SourcedValue| entry.value == true && matches!(entry.source, SettingSource::File { .. });
         RETIRED.into_iter().filter(|key| self.retired.iter().any(|(name, entry)| name == key && is_on(entry))).collect()
     }
 
     /// All settings, in the order of the schema. Fails for a flag whose value the file could not have.
     pub(super) fn list(&self) -> ApiResult<Vec<ShownSetting>> {
         let mut shown = Vec::new();
-        let mut show = |key: &str, value, source: &Source| {
+        let mut show = |key: &str, value, source: &SettingSource| {
             shown.push(ShownSetting { key: key.into(), value, source: source.to_string() });
         };
         for setting in Setting::all() {
@@ -234,7 +235,7 @@ impl Sources {
                 show(key, masked(setting.kind, &entry.value), &entry.source);
             }
             if !setting.key.contains('*') && !self.entries.contains_key(&setting.key) {
-                show(&setting.key, setting.default.clone(), &Source::Default);
+                show(&setting.key, setting.default.clone(), &SettingSource::Default);
             }
         }
         Ok(shown)

@@ -8,7 +8,7 @@ use std::{
 use serde_json::Value;
 
 use super::{
-    layer::{self, Layer, Source},
+    layer::{self, Layer, SettingSource},
     private_files, toml_file,
 };
 use crate::api::{ApiError, ApiResult};
@@ -49,7 +49,7 @@ impl SuppliedTokens {
         let mut kept = self.layer.clone();
         for (key, entry) in self.layer.iter().filter(|(key, _)| token_of(key).is_some_and(|it| names.contains(it))) {
             kept.remove(key);
-            if let Source::File { line, .. } = entry.source {
+            if let SettingSource::File { line, .. } = entry.source {
                 lines.insert(line);
             }
         }

@@ -10,7 +10,7 @@ use toml_edit::{Document, DocumentMut, Item};
 
 use super::{
     kind::Kind,
-    layer::{self, Source, SourcedValue},
+    layer::{self, SettingSource, SourcedValue},
     private_files,
     sources::Sources,
     toml_file,
@@ -126,7 +126,7 @@ fn apply(path: &Path, text: &str, key: &str, value: Option<&Value>) -> ApiResult
 /// What `key = value` means in the file at `path`.
 fn entry(path: &Path, key: &str, value: &Value) -> SourcedValue {
     let kind = layer::kind_of(key).unwrap_or(Kind::Text);
-    SourcedValue::new(kind, value.clone(), Source::Default, path.parent().unwrap_or(path))
+    SourcedValue::new(kind, value.clone(), SettingSource::Default, path.parent().unwrap_or(path))
 }
 
 fn values(path: &Path, text: &str) -> ApiResult<BTreeMap<String, Value>> {

@@ -4,9 +4,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Event, Reply,
+    Event, EventReply,
     placement::Placement,
-    receipts::{FoundReceipt, Receipt, Scope},
+    receipts::{FoundReceipt, Receipt, ReceiptScope},
 };
 
 pub(crate) const ROUTE: &str = "hook/batch";
@@ -15,7 +15,7 @@ pub(crate) const ROUTE: &str = "hook/batch";
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "HookBatch")]
 pub(crate) struct EventBatch {
-    pub scope: Scope,
+    pub scope: ReceiptScope,
     /// The events of one conversation, in their order.
     pub events: Vec<Event>,
     /// How to find that conversation, if the gateway does not know it. Its names replace those in the events.
@@ -38,14 +38,14 @@ pub(crate) struct KeyedReceipt {
 #[serde(tag = "type", rename_all = "kebab-case")]
 #[schemars(rename = "HookLookup")]
 pub(crate) enum Lookup {
-    Join(Box<Joining>),
+    Join(Box<RunToJoin>),
     Continue(Continuation),
 }
 
 /// A new conversation of a named run.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "HookJoining")]
-pub(crate) struct Joining {
+pub(crate) struct RunToJoin {
     /// The number that names the gateway's process.
     pub gateway: u64,
     pub placement: Placement,
@@ -81,5 +81,5 @@ pub(crate) struct BatchReply {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub target: Option<Receipt>,
     /// The replies up to the first event that has failed. `POST /v1/hook` takes the others, or gives the error.
-    pub replies: Vec<Reply>,
+    pub replies: Vec<EventReply>,
 }

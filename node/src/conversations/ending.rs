@@ -14,13 +14,13 @@ pub(crate) const GRADE_WITHOUT_RUN: &str = "the grade was not stored, because it
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "HookEnding")]
-pub(crate) struct Ending {
+pub(crate) struct ConversationEnd {
     /// The conversation's `session-end` event, with its outcome if that is known.
     pub event: Event,
     /// The agent's last words.
     pub answer: Option<String>,
     /// The model that judges the run and writes its lessons. Needs the token in `daemon.json`.
-    pub judge: Option<Judge>,
+    pub judge: Option<JudgeModel>,
     /// What would have been right, in at most 16 KiB. The conversation may have ended before.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub correction: Option<String>,
@@ -29,7 +29,7 @@ pub(crate) struct Ending {
     pub grade: Option<Grade>,
 }
 
-impl Ending {
+impl ConversationEnd {
     /// Returns the checked grade, in whichever fields it came, and gives the event its outcome.
     pub fn take_grade(&mut self) -> ApiResult<Grade> {
         let outcome = self.event.outcome.unwrap_or(Outcome::Unknown);
@@ -44,7 +44,7 @@ impl Ending {
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "HookJudge")]
-pub(crate) struct Judge {
+pub(crate) struct JudgeModel {
     pub provider: String,
     pub url: String,
     pub model: String,
@@ -52,7 +52,7 @@ pub(crate) struct Judge {
 
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "HookEnded")]
-pub(crate) struct Ended {
+pub(crate) struct ConversationEnded {
     /// The id of the finished run, if one was stored.
     pub run: Option<String>,
     /// The number of model jobs queued for the correction: 0 if the conversation had it before.

@@ -19,7 +19,7 @@ use crate::{
     environment::{self, Environment},
     learning::run_log::origin::Origin,
     privacy::sanitize::{
-        OperatorText, TypedPassword, altered, mark_passwords, mask_pending_script, redact_name, redact_prompt,
+        PromptAndTools, TypedPassword, altered, mark_passwords, mask_pending_script, redact_name, redact_prompt,
         redact_step, strip_injected, typed_by_script,
     },
     scope::{Host, HostDigest},
@@ -45,7 +45,7 @@ pub(crate) struct Event {
     /// An event that is delivered again with the same id is recorded once.
     pub(crate) id: String,
     pub(crate) origin: Origin,
-    pub(crate) kind: Kind,
+    pub(crate) kind: EventKind,
     /// The subagent that the event belongs to. A subagent shares its parent's session, but not its context.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) subagent: Option<String>,
@@ -105,11 +105,11 @@ pub(crate) struct Event {
     /// rules stores the prompt's fixed text with each graded run, and sends it to its model. One that keeps playbooks
     /// does so for runs with tools, and adds their definitions. The rest is not recorded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) operator: Option<OperatorText>,
+    pub(crate) operator: Option<PromptAndTools>,
     /// The system prompt or the tools have changed since the conversation's last request. A site that keeps playbooks
     /// briefs the agent that has taken over.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) handoff: Option<Box<OperatorText>>,
+    pub(crate) handoff: Option<Box<PromptAndTools>>,
     /// A hash of the images, recordings and files that came with a prompt. It is recorded only for examples.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) attachments: Option<u32>,
@@ -174,7 +174,7 @@ pub(crate) struct CheckoutBelow {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "type", rename_all = "kebab-case")]
 #[schemars(rename = "HookEventKind")]
-pub(crate) enum Kind {
+pub(crate) enum EventKind {
     SessionStart,
     Prompt {
         text: String,
@@ -197,7 +197,7 @@ pub(crate) enum Kind {
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 #[schemars(rename = "HookReply")]
-pub(crate) struct Reply {
+pub(crate) struct EventReply {
     /// Text for the model.
     pub(crate) context: Option<String>,
     /// For a gateway, the id by which a receipt refers to `context`.
@@ -234,7 +234,7 @@ pub(crate) struct Standby {
     pub revision: u64,
 }
 
-impl Reply {
+impl EventReply {
     /// The start of `context` that all runs of the agent share.
     pub(crate) fn leading_text(&self) -> Option<&str> {
         self.context.as_deref()?.get(..self.leading_bytes?)
@@ -244,7 +244,7 @@ impl Reply {
 impl Event {
     pub(crate) const WAIT_HEADER: &str = "Folklore-Wait-Ms";
 
-    pub(crate) fn new(id: String, origin: Origin, kind: Kind) -> Self {
+    pub(crate) fn new(id: String, origin: Origin, kind: EventKind) -> Self {
         Self {
             id,
             origin,
@@ -287,7 +287,7 @@ impl Event {
     }
 
     /// An event for a relay, cut to a size that the daemon accepts.
-    pub(crate) fn relayed(id: String, origin: Origin, kind: Kind) -> Self {
+    pub(crate) fn relayed(id: String, origin: Origin, kind: EventKind) -> Self {
         let mut event = Self::new(id, origin, kind);
         event.bound();
         event
@@ -295,7 +295,7 @@ impl Event {
 
     /// An event that records nothing. It stands for its caller, whose rights to `bank` are checked as for any event.
     pub(crate) fn probe(bank: Option<String>, confined: bool) -> Self {
-        Self::new("probe".into(), Origin { bank, confined, ..Origin::default() }, Kind::SessionStart)
+        Self::new("probe".into(), Origin { bank, confined, ..Origin::default() }, EventKind::SessionStart)
     }
 
     /// Whether the client has checked its project against the reply to this event, and asks for another.
@@ -305,15 +305,15 @@ impl Event {
 
     pub(crate) fn text_bytes(&self) -> usize {
         let body = match &self.kind {
-            Kind::Prompt { text } | Kind::SubagentStart { text } => text.len(),
-            Kind::Tool { action, observation } => action.len() + observation.len(),
+            EventKind::Prompt { text } | EventKind::SubagentStart { text } => text.len(),
+            EventKind::Tool { action, observation } => action.len() + observation.len(),
             _ => 0,
         };
-        let operator = self.operator.iter().chain(self.handoff.as_deref()).map(OperatorText::bytes).sum::<usize>();
+        let operator = self.operator.iter().chain(self.handoff.as_deref()).map(PromptAndTools::bytes).sum::<usize>();
         body + operator + self.said.iter().map(String::len).sum::<usize>()
     }
 
-    pub(crate) fn kind(&self) -> &Kind {
+    pub(crate) fn kind(&self) -> &EventKind {
         &self.kind
     }
 
@@ -357,7 +357,7 @@ impl Event {
     /// The paths that the agent works on. A gateway does not report them.
     pub(super) fn touched_paths(&self) -> Vec<String> {
         match &self.kind {
-            Kind::Tool { action, .. } if self.files.is_empty() && self.origin.os.is_none() => {
+            EventKind::Tool { action, .. } if self.files.is_empty() && self.origin.os.is_none() => {
                 touched::by_spelling(action)
             }
             _ => self.files.clone(),
@@ -367,7 +367,7 @@ impl Event {
     /// Marks the agent's words and its call if [`Self::redact`] will remove characters from them.
     pub(crate) fn mark_altered(&mut self) {
         self.said.iter_mut().filter(|text| altered::would_change(without_thinking(text))).for_each(altered::mark);
-        if let Kind::Tool { action, observation } = &mut self.kind
+        if let EventKind::Tool { action, observation } = &mut self.kind
             && altered::would_change(action)
         {
             altered::mark(observation);
@@ -384,8 +384,8 @@ impl Event {
     fn hosts(&self) -> Vec<Host> {
         match &self.kind {
             _ if !self.origin.unattended => Vec::new(),
-            Kind::Prompt { text } => Host::named_in(text),
-            Kind::Tool { action, observation } => Host::visited_by(action, observation),
+            EventKind::Prompt { text } => Host::named_in(text),
+            EventKind::Tool { action, observation } => Host::visited_by(action, observation),
             _ => Vec::new(),
         }
     }
@@ -403,7 +403,7 @@ impl Event {
 
     /// Notes what redaction is about to take out: a password, and the middle of a long page.
     fn note_passwords(&mut self) {
-        if let Kind::Tool { action, observation } = &self.kind {
+        if let EventKind::Tool { action, observation } = &self.kind {
             self.passwords.extend(typed_passwords(action).iter().flat_map(|it| TypedPassword::spellings_of(it)));
             if observation.len() > MAX_STEP_TEXT_BYTES
                 && let Some((page, _)) = Page::find(observation)
@@ -417,14 +417,14 @@ impl Event {
 
     /// Masks what a script's code may type, in an event that waits on disk before its run can tell a password.
     pub(crate) fn mask_typed_by_script(&mut self) {
-        if let Kind::Tool { action, observation } = &mut self.kind {
+        if let EventKind::Tool { action, observation } = &mut self.kind {
             mark_passwords(&typed_by_script(action), action, observation);
         }
     }
 
     /// Normalises, redacts and shortens the texts, as they are written to disk.
     pub(crate) fn redact(&mut self) {
-        self.operator.iter_mut().chain(self.handoff.as_deref_mut()).for_each(OperatorText::redact);
+        self.operator.iter_mut().chain(self.handoff.as_deref_mut()).for_each(PromptAndTools::redact);
         for text in self.said.iter_mut().chain([&mut self.instructions]) {
             *text = clean(text);
         }
@@ -450,7 +450,7 @@ impl Event {
         self.missing.truncate(MAX_NAMES);
         self.missing.retain(|need| need.len() <= MAX_LINE_BYTES);
         if self.origin.unattended
-            && let Kind::Prompt { text } = &mut self.kind
+            && let EventKind::Prompt { text } = &mut self.kind
         {
             *text = task::unescaped(text);
         }
@@ -463,9 +463,11 @@ impl Event {
         let (names, kind) = self.names_and_kind();
         names.for_each(redact_name);
         match kind {
-            Kind::Prompt { text } | Kind::SubagentStart { text } => redact_prompt(text, Some(MAX_STEP_TEXT_BYTES)),
-            Kind::Tool { action, observation } => redact_step(action, observation, Some(MAX_STEP_TEXT_BYTES)),
-            Kind::SessionStart | Kind::TurnEnd | Kind::SessionEnd | Kind::Compacted => {}
+            EventKind::Prompt { text } | EventKind::SubagentStart { text } => {
+                redact_prompt(text, Some(MAX_STEP_TEXT_BYTES))
+            }
+            EventKind::Tool { action, observation } => redact_step(action, observation, Some(MAX_STEP_TEXT_BYTES)),
+            EventKind::SessionStart | EventKind::TurnEnd | EventKind::SessionEnd | EventKind::Compacted => {}
         }
         self.note_hidden_hosts(hosts);
     }
@@ -483,15 +485,15 @@ impl Event {
     fn texts(&mut self) -> impl Iterator<Item = &mut String> {
         let (names, kind) = self.names_and_kind();
         let bodies = match kind {
-            Kind::Prompt { text } | Kind::SubagentStart { text } => vec![text],
-            Kind::Tool { action, observation } => vec![action, observation],
-            Kind::SessionStart | Kind::TurnEnd | Kind::SessionEnd | Kind::Compacted => Vec::new(),
+            EventKind::Prompt { text } | EventKind::SubagentStart { text } => vec![text],
+            EventKind::Tool { action, observation } => vec![action, observation],
+            EventKind::SessionStart | EventKind::TurnEnd | EventKind::SessionEnd | EventKind::Compacted => Vec::new(),
         };
         names.chain(bodies)
     }
 
     /// Borrows the names that identify the event and its conversation, together with the event's content.
-    fn names_and_kind(&mut self) -> (impl Iterator<Item = &mut String>, &mut Kind) {
+    fn names_and_kind(&mut self) -> (impl Iterator<Item = &mut String>, &mut EventKind) {
         let Origin { agent, session, branch, project, aliases, bank, visit, confined: _, unattended: _, os: _ } =
             &mut self.origin;
         let aliases = aliases.iter_mut().chain(visit.iter_mut().flat_map(|visit| &mut visit.from));
@@ -511,11 +513,11 @@ impl Event {
 pub(crate) fn redacted_action(action: &str) -> String {
     let mut action = action.to_owned();
     mask_pending_script(&mut action);
-    let kind = Kind::Tool { action, observation: String::new() };
+    let kind = EventKind::Tool { action, observation: String::new() };
     let mut event = Event::new(String::new(), Origin::default(), kind);
     event.redact();
     match event.kind {
-        Kind::Tool { action, .. } => action,
+        EventKind::Tool { action, .. } => action,
         _ => String::new(),
     }
 }

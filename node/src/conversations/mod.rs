@@ -22,12 +22,12 @@ pub(crate) mod standby_files;
 mod traces;
 
 pub(crate) use aliases::Alias;
-pub(crate) use ending::{Ended, Ending, Judge};
-pub(crate) use event::{CheckoutBelow, Event, Kind, MAX_EVENT_BYTES, Reply};
+pub(crate) use ending::{ConversationEnd, ConversationEnded, JudgeModel};
+pub(crate) use event::{CheckoutBelow, Event, EventKind, EventReply, MAX_EVENT_BYTES};
 pub(crate) use losses::{DropCause, Losses};
 pub(crate) use service::{
     Conversations, LearningServices, RECEIPTS_DIR, TRACES_DIR,
-    finish::Handover,
+    finish::ConversationHandover,
     grading::{NamedConversation, RunPart},
     listing::{ShownConversation, gateway_run_name, unnamed_run_id},
     preview::NextConversation,
@@ -38,5 +38,5 @@ use crate::config::private_files as files;
 pub(crate) use crate::learning::run_log::{
     names::shown_id,
     origin::{Origin, Visit, digest},
-    verdicts::{Verdict, Verdicts},
+    verdicts::{EvaluatorVerdict, Verdicts},
 };

@@ -153,7 +153,7 @@ pub(crate) struct Leading {
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "HookReceiptScope")]
-pub(crate) struct Scope {
+pub(crate) struct ReceiptScope {
     /// As in an event's origin.
     pub bank: Option<String>,
     /// As in an event's origin.
@@ -166,7 +166,7 @@ pub(crate) struct Scope {
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "HookSaveReceipt")]
 pub(crate) struct SaveReceipt {
-    pub scope: Scope,
+    pub scope: ReceiptScope,
     /// Each key leads to this receipt from now on.
     pub keys: Vec<u64>,
     pub receipt: Receipt,
@@ -177,7 +177,7 @@ pub(crate) struct SaveReceipt {
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "HookFindReceipt")]
 pub(crate) struct FindReceipt {
-    pub scope: Scope,
+    pub scope: ReceiptScope,
     /// The first key that has a receipt counts.
     pub keys: Vec<u64>,
     /// The first receipt of a new run. It is saved under all keys, and nothing is found, unless the first key leads to

@@ -51,7 +51,7 @@ use self::{
 use super::{
     aliases::RunAliases,
     ending::GRADE_WITHOUT_RUN,
-    event::{Event, Kind, Reply},
+    event::{Event, EventKind, EventReply},
     files::HOOKS_DIR,
     gateways::Gateways,
     losses::{DropCause, Losses},
@@ -209,7 +209,7 @@ impl Conversations {
     }
 
     /// Like [`Self::handle`], but refuses an outcome that no recorded conversation has taken.
-    pub(crate) fn handle_graded(&self, event: Event) -> ApiResult<Reply> {
+    pub(crate) fn handle_graded(&self, event: Event) -> ApiResult<EventReply> {
         if event.outcome.is_none_or(|outcome| outcome == Outcome::Unknown) {
             return self.handle(event);
         }
@@ -220,10 +220,10 @@ impl Conversations {
     }
 
     /// Records an event, durably unless it is urgent, and returns what the agent and the user should see.
-    pub(crate) fn handle(&self, mut event: Event) -> ApiResult<Reply> {
+    pub(crate) fn handle(&self, mut event: Event) -> ApiResult<EventReply> {
         if let Some(team) = self.routing.route_to_team(&mut event.origin) {
             team.note_activity();
-            if event.kind == Kind::SessionStart {
+            if event.kind == EventKind::SessionStart {
                 team.note_conversation();
             }
         }
@@ -267,12 +267,12 @@ impl Conversations {
             let follow_up = self.run_log.with(&conversation, |file| self.recorder.record_queued(file, &queued))?;
             if queued.event.shares_sync {
                 self.backlog.postpone_sharing_sync(follow_up);
-                return Ok(Reply::default());
+                return Ok(EventReply::default());
             }
             return self
                 .backlog
                 .complete(follow_up, |learned| self.teacher.announce_later(&learned))
-                .map(|()| Reply::default());
+                .map(|()| EventReply::default());
         }
         let only = if event.origin.confined { self.routing.chosen_bank(&event.origin)? } else { None };
         let call = tool_call(&event);
@@ -283,7 +283,7 @@ impl Conversations {
         })?;
         self.recorder.unrecorded.remove(&conversation);
         let announce = |learned: Vec<LessonId>| match event.kind {
-            Kind::SessionStart | Kind::SessionEnd => Ok(Vec::new()),
+            EventKind::SessionStart | EventKind::SessionEnd => Ok(Vec::new()),
             _ => self.run_log.with(&conversation, |file| self.notices.announce(file, &event, only.as_ref(), learned)),
         };
         let notices = if event.urgent {
@@ -301,7 +301,7 @@ impl Conversations {
             self.backlog.complete(follow_up, announce)
         };
         reply.notices.extend(notices?);
-        if event.kind == Kind::TurnEnd {
+        if event.kind == EventKind::TurnEnd {
             let saving = FollowUp::default();
             let teacher = self.teacher.clone();
             saving.writes.push(move |_| teacher.save());
@@ -311,9 +311,9 @@ impl Conversations {
     }
 
     /// The text for the model, and the notices about it.
-    fn answer(&self, file: &mut RunFile, event: &Event, call: Option<&ToolCall<'_>>) -> ApiResult<Reply> {
+    fn answer(&self, file: &mut RunFile, event: &Event, call: Option<&ToolCall<'_>>) -> ApiResult<EventReply> {
         if !is_awaited(file, event) {
-            return Ok(Reply::default());
+            return Ok(EventReply::default());
         }
         if event.replaces_reply() || is_retry(file.session(), event) {
             self.recorder.unannounce_held(file.session(), event)?;
@@ -332,7 +332,7 @@ impl Conversations {
     }
 
     /// Counts a hook's reply, and the model request that follows it. A gateway sees its requests, and reports them itself.
-    fn count_reply(&self, file: &mut RunFile, event: &Event, reply: &Reply) {
+    fn count_reply(&self, file: &mut RunFile, event: &Event, reply: &EventReply) {
         if event.origin.kind() == RunKind::Gateway {
             return;
         }
@@ -343,7 +343,7 @@ impl Conversations {
             run.add_text(subagent, &event.id, reply.context.as_ref().map_or(0, String::len));
         }
         // An event with `missing` repeats one that was counted.
-        if event.kind != Kind::TurnEnd && !event.replaces_reply() {
+        if event.kind != EventKind::TurnEnd && !event.replaces_reply() {
             run.count_request(subagent, self.routing.bank_of(&event.origin));
         }
     }
@@ -377,7 +377,7 @@ fn read_lesson(ingest: &Ingest, id: &LessonId) -> Option<Lesson> {
 
 /// Whether a client shows the reply to `event`.
 fn is_awaited(file: &RunFile, event: &Event) -> bool {
-    let is_shown = !matches!(event.kind, Kind::SessionStart | Kind::SessionEnd);
+    let is_shown = !matches!(event.kind, EventKind::SessionStart | EventKind::SessionEnd);
     is_shown && file.exists() && !file.session().is_reply_lost(&event.id)
 }
 
@@ -393,7 +393,7 @@ fn is_retry(session: &Session, event: &Event) -> bool {
 }
 
 fn tool_call(event: &Event) -> Option<ToolCall<'_>> {
-    let Kind::Tool { action, observation } = &event.kind else { return None };
+    let EventKind::Tool { action, observation } = &event.kind else { return None };
     Some(ToolCall::new(action, observation))
 }
 
@@ -411,9 +411,9 @@ fn without_passwords(event: &Event, session: &Session, n: u32) -> Option<Event> 
     if session.passwords.is_empty() {
         return None;
     }
-    let Kind::Tool { mut action, mut observation } = event.kind.clone() else { return None };
+    let EventKind::Tool { mut action, mut observation } = event.kind.clone() else { return None };
     session.passwords.mask(n, &mut action);
     session.passwords.mask(n, &mut observation);
-    let kind = Kind::Tool { action, observation };
+    let kind = EventKind::Tool { action, observation };
     (kind != event.kind).then(|| Event { kind, ..event.clone() })
 }

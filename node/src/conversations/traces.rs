@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    event::{Event, Kind},
+    event::{Event, EventKind},
     files::{self, FileError},
 };
 use crate::{
@@ -288,21 +288,21 @@ impl WaitingTraces {
 }
 
 fn redact_message(text: &mut String) {
-    if let Kind::Prompt { text: redacted } = redacted(Kind::Prompt { text: std::mem::take(text) }) {
+    if let EventKind::Prompt { text: redacted } = redacted(EventKind::Prompt { text: std::mem::take(text) }) {
         *text = redacted;
     }
 }
 
 fn redact_call(action: &mut String, observation: &mut String) {
-    let call = Kind::Tool { action: std::mem::take(action), observation: std::mem::take(observation) };
-    if let Kind::Tool { action: redacted_action, observation: redacted_observation } = redacted(call) {
+    let call = EventKind::Tool { action: std::mem::take(action), observation: std::mem::take(observation) };
+    if let EventKind::Tool { action: redacted_action, observation: redacted_observation } = redacted(call) {
         *action = redacted_action;
         *observation = redacted_observation;
     }
 }
 
 /// Redacts and shortens texts as the run log does.
-fn redacted(kind: Kind) -> Kind {
+fn redacted(kind: EventKind) -> EventKind {
     let mut event = Event::relayed(String::new(), Origin::default(), kind);
     event.mask_typed_by_script();
     event.redact();

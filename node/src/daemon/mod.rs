@@ -42,7 +42,7 @@ use crate::{
         settings::UpOptions,
     },
     conversations::{Conversations, LearningServices},
-    embedding::{Backend, EmbedderSettings, Embedding},
+    embedding::{EmbedderBackend, EmbedderSettings, Embedding},
     interfaces::{
         access::{Authority, Tokens},
         http::{self, RemoteListener, Token, bind::bind},
@@ -101,7 +101,7 @@ struct Plan {
 }
 
 /// An embedder besides the built-in one, with its hourly limit of texts.
-type SecondEmbedder = (EmbedderSettings, Backend, u32);
+type SecondEmbedder = (EmbedderSettings, EmbedderBackend, u32);
 
 impl Plan {
     fn new(home: &Home, options: UpOptions) -> Result<Self, DaemonError> {
@@ -159,7 +159,7 @@ impl Node {
             members_dir: home.dir().join("members"),
             threads: ThreadStore::open(home.dir(), me),
         };
-        let parts = engine::Parts {
+        let parts = engine::EngineParts {
             me,
             seed,
             store: store.clone(),
@@ -172,7 +172,7 @@ impl Node {
             shows_work: options.fetch_near,
         };
         let engine = engine::start(parts, Some(identity));
-        let memory = Memory::new(memory::Parts {
+        let memory = Memory::new(memory::MemoryParts {
             home: home.clone(),
             lock: lock.clone(),
             key,
@@ -341,7 +341,7 @@ impl Daemon {
         let tasks = node.spawn_tasks(&conversations, &stop);
         let authority = Authority::new(node.memory.clone(), conversations, tokens, uploads);
         let extra = crate::interfaces::mcp::router();
-        let server = spawn(http::Server { local, remote, token, authority, extra }.run(stop.clone()));
+        let server = spawn(http::HttpServer { local, remote, token, authority, extra }.run(stop.clone()));
         home.write_daemon(&node.lock, &notice)?;
         // Hooks that found no daemon a moment ago may still be spooling their events.
         activity::note();

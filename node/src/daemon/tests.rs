@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, net::Ipv4Addr, panic::resume_unwind, path::Path};
 
-use folklore_protocol::{BankId, Evidence, LessonId, rulebook::Ending};
+use folklore_protocol::{BankId, Evidence, LessonId, rulebook::VersionEnd};
 use folklore_store::lesson_class::LessonMark;
 use tokio::task::{JoinError, spawn_blocking};
 
@@ -96,7 +96,7 @@ async fn a_decision_that_crashes_before_it_is_signed_becomes_exactly_one_revisio
     let check = move |teacher: &Teacher, bank| {
         assert_rewritten(teacher, bank, old);
         let status = teacher.ingest().catalogue().rule_status(&bank, &removed).unwrap();
-        assert_eq!(status.ending, Some(Ending::Removed));
+        assert_eq!(status.ending, Some(VersionEnd::Removed));
         assert_eq!(revisions(teacher, bank), 3);
     };
     // The second start must find the journal empty.

@@ -22,25 +22,25 @@ const QUERY_REST: Duration = Duration::from_secs(10);
 /// Texts per call to a local model. Shutdown waits for the current call.
 const LOCAL_BATCH: usize = 16;
 
-pub(crate) enum Backend {
+pub(crate) enum EmbedderBackend {
     Service(Arc<RemoteEmbedder>),
-    /// The model is set by [`Backend::open`].
+    /// The model is set by [`EmbedderBackend::open`].
     Local(LocalOptions, OnceLock<Arc<dyn Embedder>>),
 }
 
-impl From<RemoteEmbedder> for Backend {
+impl From<RemoteEmbedder> for EmbedderBackend {
     fn from(service: RemoteEmbedder) -> Self {
         Self::Service(Arc::new(service))
     }
 }
 
-impl From<LocalOptions> for Backend {
+impl From<LocalOptions> for EmbedderBackend {
     fn from(options: LocalOptions) -> Self {
         Self::Local(options, OnceLock::new())
     }
 }
 
-impl Backend {
+impl EmbedderBackend {
     /// Contacts the service or loads the model, and returns the embedder for queries.
     pub(super) async fn open(&self) -> Result<Arc<dyn Embedder>, String> {
         match self {

@@ -37,7 +37,7 @@ use parking_lot::Mutex;
 
 pub use self::options::{DEFAULT_TEXTS_AN_HOUR, EmbedderOptions};
 pub(crate) use self::{
-    backend::Backend,
+    backend::EmbedderBackend,
     options::{DEFAULT_REVISION, EmbedderError},
     settings::EmbedderSettings,
 };
@@ -99,8 +99,8 @@ pub struct Embedding {
 }
 
 struct Shared {
-    backend: Backend,
-    former: Option<Backend>,
+    backend: EmbedderBackend,
+    former: Option<EmbedderBackend>,
     remember: Box<dyn Fn() -> Result<(), String> + Send + Sync>,
     catalogue: Arc<Catalogue>,
     texts_an_hour: u32,
@@ -124,8 +124,8 @@ impl Embedding {
     /// Starts embedding the catalogue's lessons. `former` serves queries until `backend` takes over, which `remember`
     /// then records for the next start. Must be called in a runtime.
     pub(crate) fn start(
-        backend: Backend,
-        former: Option<Backend>,
+        backend: EmbedderBackend,
+        former: Option<EmbedderBackend>,
         texts_an_hour: u32,
         store: Store,
         remember: Box<dyn Fn() -> Result<(), String> + Send + Sync>,
@@ -248,7 +248,7 @@ impl Shared {
     }
 
     /// Asks a service for the first time: how long its vectors are, and where its cosines lie.
-    async fn begin(self: Arc<Self>, backend: &Backend, take: Take) -> Result<(), String> {
+    async fn begin(self: Arc<Self>, backend: &EmbedderBackend, take: Take) -> Result<(), String> {
         let embedder = backend.open().await?;
         // Nobody waits for these, and they are many more than a query: a slow service may take as long for them as for lessons.
         let texts = Gate::texts();

@@ -6,7 +6,7 @@ use serde_json::{Map, Value, json};
 use serde_path_to_error::deserialize;
 
 use super::{
-    backend::Backend,
+    backend::EmbedderBackend,
     local::LocalOptions,
     options::{EmbedderError, EmbedderOptions},
     texts::UNLIMITED,
@@ -75,7 +75,7 @@ impl EmbedderSettings {
     }
 
     /// The backend and its hourly limit of texts; `None` for the built-in embedder.
-    pub fn backend(&self) -> Result<Option<(Backend, u32)>, String> {
+    pub fn backend(&self) -> Result<Option<(EmbedderBackend, u32)>, String> {
         match self.clone() {
             Self::Service(options) => Ok(options.embedder(variable)?.map(|(service, limit)| (service.into(), limit))),
             Self::Local(options) => LocalOptions::check_built().map(|()| Some((options.into(), UNLIMITED))),
@@ -83,9 +83,9 @@ impl EmbedderSettings {
     }
 
     /// The backend of `previous`, if it has other vectors and can serve queries during the migration.
-    pub fn former(&self, previous: Self) -> Option<Backend> {
+    pub fn former(&self, previous: Self) -> Option<EmbedderBackend> {
         match (self, previous) {
-            (Self::Service(now), Self::Service(previous)) => now.former(previous, variable).map(Backend::from),
+            (Self::Service(now), Self::Service(previous)) => now.former(previous, variable).map(EmbedderBackend::from),
             (Self::Local(_), previous @ Self::Service(_)) => Self::default().former(previous),
             (Self::Local(now), Self::Local(previous)) if now.name() == previous.name() => None,
             (_, Self::Local(previous)) => Some(previous.into()),

@@ -1,10 +1,10 @@
 //! Ends a run, whichever route has recorded it. A grade that comes after the end goes the same way.
 
 use folklore_protocol::{BankId, Outcome, RunDigest};
-use folklore_store::{run::Run, storage::runs::log::Ending};
+use folklore_store::{run::Run, storage::runs::log::EndOfRun};
 
 use super::{
-    ingest::{GradedRun, Ingest, Report},
+    ingest::{GradedRun, Ingest, PipelineReport},
     job_plan::JobPlan,
     writer::{CapturedRun, LessonWriter, Taken},
 };
@@ -23,7 +23,7 @@ pub(crate) struct RunEnd<'a> {
     pub plan: &'a JobPlan,
     pub trial: TrialRun<'a>,
     /// `None` if its end has been counted before.
-    pub tally: Option<Tally>,
+    pub tally: Option<RunTally>,
     /// `None` if the bank has no use for it.
     pub finished: Option<FinishedRun<'a>>,
     /// What the writer gets, with its grade. `None` if the plan has no reflection, or if nothing is new.
@@ -31,7 +31,7 @@ pub(crate) struct RunEnd<'a> {
 }
 
 /// What the statistics keep of a run.
-pub(crate) struct Tally {
+pub(crate) struct RunTally {
     pub row: EndedRun,
     /// The lessons that its outcome counts for.
     pub given: Vec<BankLesson>,
@@ -43,7 +43,7 @@ pub(crate) struct FinishedRun<'a> {
     pub digest: RunDigest,
     pub run: &'a Run,
     /// The checkpoint that it replaces, in the same atomic write.
-    pub checkpoint: Option<&'a Ending>,
+    pub checkpoint: Option<&'a EndOfRun>,
     pub score: Option<f64>,
     /// Present if its answers may become examples or precedents.
     pub answers: Option<GradedRun<'a>>,
@@ -51,7 +51,7 @@ pub(crate) struct FinishedRun<'a> {
 
 pub(crate) struct Conclusion {
     /// The lessons and the jobs of the stored run.
-    pub report: Report,
+    pub report: PipelineReport,
     /// Why an example was left out.
     pub no_example: Option<NoExample>,
     /// The run has ended even if the writer could not take it, as with a full queue.
@@ -67,11 +67,11 @@ pub(crate) fn end_run(ingest: &Ingest, writer: &LessonWriter, end: RunEnd<'_>) -
     let stored_outcome = finished.as_ref().map(|it| Outcome::from(it.run.outcome.status));
     let outcome = tally.as_ref().map(|it| it.row.outcome).or(stored_outcome).unwrap_or(Outcome::Unknown);
     // The node that has taken a run over counts it.
-    if let Some(Tally { row, given }) = tally.as_ref().filter(|it| it.row.kind != EndedKind::Replaced) {
+    if let Some(RunTally { row, given }) = tally.as_ref().filter(|it| it.row.kind != EndedKind::Replaced) {
         ingest.results().count_run(&trial.key, given, row.outcome, digest)?;
     }
     let mut report = finished.as_ref().map(|it| store(ingest, &bank, it, plan)).transpose()?.unwrap_or_default();
-    if let Some(Tally { row, given }) = tally {
+    if let Some(RunTally { row, given }) = tally {
         let ledger = &ingest.library().ledger;
         let lessons = LessonUses::new(given.iter().map(|(_, id)| id), |id| ledger.has_routine_worked(&trial.key, id));
         ingest.usage().ended.note(&trial.key, EndedRun { digest, lessons, ..row });
@@ -103,14 +103,14 @@ pub(crate) fn end_run(ingest: &Ingest, writer: &LessonWriter, end: RunEnd<'_>) -
 }
 
 /// Stores a run with its induction jobs, unless it is stored and has no new outcome.
-fn store(ingest: &Ingest, bank: &BankId, finished: &FinishedRun<'_>, plan: &JobPlan) -> ApiResult<Report> {
+fn store(ingest: &Ingest, bank: &BankId, finished: &FinishedRun<'_>, plan: &JobPlan) -> ApiResult<PipelineReport> {
     let FinishedRun { digest, run, checkpoint, .. } = finished;
     if let Some(checkpoint) = checkpoint {
         return Ok(ingest.runs().close_checkpoint(bank, run, checkpoint, plan)?);
     }
     let outcome = Outcome::from(run.outcome.status);
     Ok(match ingest.store().run_outcome(digest) {
-        Some(stored) if stored == outcome || outcome == Outcome::Unknown => Report::default(),
+        Some(stored) if stored == outcome || outcome == Outcome::Unknown => PipelineReport::default(),
         None | Some(Outcome::Unknown) => ingest.runs().relabel(bank, *digest, run, plan)?,
         Some(_) => ingest.runs().relabel(bank, *digest, run, &plan.without_inductions())?,
     })

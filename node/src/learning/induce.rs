@@ -10,14 +10,14 @@ use folklore_store::run::{Run, RunStatus};
 
 use super::{
     induction::{AGENT, EXTRACTIVE, answer, check, trace},
-    ingest::{Backend, Ingest, Report, prompt_view},
+    ingest::{ExtractorBackend, Ingest, PipelineReport, prompt_view},
     run_finder::{RunFinder, is_id},
 };
 use crate::{
     api::{self, ApiError, ApiResult, Ask},
     banks::{archive, blocking::BlockingPool, remote_runs::BankRun, visibility::View},
     config::induction::PROMPT_BYTES,
-    learning::worker::{Induction, Plan, objection},
+    learning::worker::{Induction, InductionPlan, objection},
     privacy::sanitize::Redactions,
 };
 
@@ -32,7 +32,7 @@ impl Inducer {
     pub async fn induce(self: &Arc<Self>, request: api::InduceRequest) -> ApiResult<api::InduceResponse> {
         let configured = self.induction.configured.provider_name();
         let name = request.backend.as_deref().or(configured).unwrap_or(EXTRACTIVE);
-        let backend = Backend::named(name, &request.model, &self.induction.configured)?;
+        let backend = ExtractorBackend::named(name, &request.model, &self.induction.configured)?;
         check_client(&backend, &self.induction, self.finder.banks.view, request.dry_run)?;
         let (selected, peers) = self.finder.select(request.runs.clone(), request.ask, request.scope).await?;
         let answer = self.pool.run(self, move |this| this.induce_from(&selected, &request, backend)).await?;
@@ -43,28 +43,28 @@ impl Inducer {
         &self,
         selected: &[BankRun],
         request: &api::InduceRequest,
-        backend: Backend,
+        backend: ExtractorBackend,
     ) -> ApiResult<api::InduceResponse> {
         match backend {
-            Backend::Extractive if request.dry_run => {
+            ExtractorBackend::Extractive if request.dry_run => {
                 Err(ApiError::bad_request("the extractive backend uses no model, so there is no prompt to show"))
             }
-            Backend::Extractive => self.induce_by_rules(selected, request.ask),
-            Backend::None => Err(ApiError::bad_request("'none' extracts no lessons: name a backend")),
-            Backend::Agent => {
+            ExtractorBackend::Extractive => self.induce_by_rules(selected, request.ask),
+            ExtractorBackend::None => Err(ApiError::bad_request("'none' extracts no lessons: name a backend")),
+            ExtractorBackend::Agent => {
                 let bytes = request.model.prompt_bytes.unwrap_or(self.induction.configured.prompt_bytes());
                 Ok(api::InduceResponse { prompts: prompts(selected, request.ask, bytes, None)?, ..Default::default() })
             }
-            Backend::Model(plan) if request.dry_run => {
+            ExtractorBackend::Model(plan) if request.dry_run => {
                 let service = plan.target.describe();
                 let prompts = prompts(selected, request.ask, plan.prompt_bytes, Some(&service))?;
                 Ok(api::InduceResponse { prompts, ..Default::default() })
             }
-            Backend::Model(plan) => self.queue_runs(selected, request.ask, &plan),
+            ExtractorBackend::Model(plan) => self.queue_runs(selected, request.ask, &plan),
         }
     }
 
-    fn queue_runs(&self, selected: &[BankRun], ask: Ask, plan: &Plan) -> ApiResult<api::InduceResponse> {
+    fn queue_runs(&self, selected: &[BankRun], ask: Ask, plan: &InductionPlan) -> ApiResult<api::InduceResponse> {
         let Some(bank) = selected.first().map(|it| it.bank.id) else { return Ok(api::InduceResponse::default()) };
         let mut pipeline = self.ingest.pipeline(bank);
         for group in groups(selected, ask) {
@@ -173,8 +173,13 @@ impl Inducer {
 
 /// Refuses a client that is not installed. One that the daemon is not configured with runs under the user's login, so
 /// only a caller with full access may name it.
-pub(crate) fn check_client(backend: &Backend, induction: &Induction, view: View, dry_run: bool) -> ApiResult<()> {
-    let Backend::Model(plan) = backend else { return Ok(()) };
+pub(crate) fn check_client(
+    backend: &ExtractorBackend,
+    induction: &Induction,
+    view: View,
+    dry_run: bool,
+) -> ApiResult<()> {
+    let ExtractorBackend::Model(plan) = backend else { return Ok(()) };
     let Some(client) = plan.target.client() else { return Ok(()) };
     if induction.configured.client() != Some(client)
         && (View { environment: Default::default(), ..view }) != View::default()
@@ -204,7 +209,7 @@ fn prompts(selected: &[BankRun], ask: Ask, bytes: usize, service: Option<&str>) 
     Ok(groups(selected, ask).into_iter().map(view).collect())
 }
 
-fn to_response(report: Report) -> api::InduceResponse {
+fn to_response(report: PipelineReport) -> api::InduceResponse {
     let mut lessons = report.lesson_ids();
     lessons.sort_unstable();
     let jobs = report.jobs.iter().map(ToString::to_string).collect();

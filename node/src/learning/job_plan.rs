@@ -10,21 +10,21 @@ use folklore_store::run::Run;
 use super::induction::trace;
 use crate::{
     api::Ask,
-    learning::worker::{Plan, Work},
+    learning::worker::{InductionPlan, Work},
     privacy::{readers::PRIVATE_TAG, run_policy::RunKind, sanitize::Strictness},
 };
 
 /// The models that may read a run.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Models {
-    pub induction: Option<Plan>,
-    pub reflection: Option<Plan>,
+    pub induction: Option<InductionPlan>,
+    pub reflection: Option<InductionPlan>,
     /// The request has named the model, in place of the configured ones.
     pub is_requested: bool,
 }
 
 impl Models {
-    pub fn requested(model: &Plan) -> Self {
+    pub fn requested(model: &InductionPlan) -> Self {
         Self { induction: Some(model.clone()), reflection: Some(model.clone()), is_requested: true }
     }
 
@@ -34,7 +34,7 @@ impl Models {
     }
 
     /// The model that writes from corrections and verdicts.
-    pub fn author(&self) -> Option<&Plan> {
+    pub fn author(&self) -> Option<&InductionPlan> {
         self.induction.as_ref().or(self.reflection.as_ref())
     }
 }
@@ -94,9 +94,9 @@ pub(crate) enum ReflectionKind {
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct JobPlan {
-    pub reflection: Option<(ReflectionKind, Plan)>,
+    pub reflection: Option<(ReflectionKind, InductionPlan)>,
     /// The induction jobs about the stored run.
-    pub inductions: Vec<(Ask, Plan)>,
+    pub inductions: Vec<(Ask, InductionPlan)>,
     /// No model induces lessons, so the extractor learns from the grade.
     pub extracts: bool,
     /// The run is contrasted with the other runs of its task.
@@ -109,13 +109,13 @@ pub(crate) struct JobPlan {
 
 impl JobPlan {
     /// For a grade that an import brings for a run that it has stored and planned already.
-    pub fn of_imported_grade(model: &Plan, is_corrected: bool) -> Self {
+    pub fn of_imported_grade(model: &InductionPlan, is_corrected: bool) -> Self {
         let kind = if is_corrected { ReflectionKind::Correction } else { ReflectionKind::Selective };
         Self { reflection: Some((kind, model.clone())), keeps_evidence: true, ..Self::default() }
     }
 
     /// For a run that was given its site's exception. `model` only searches its users' replies for complaints.
-    pub fn of_exception(model: &Plan) -> Self {
+    pub fn of_exception(model: &InductionPlan) -> Self {
         let reflection = Some((ReflectionKind::Routine, model.clone()));
         Self { reflection, only_lists_feedback: true, ..Self::default() }
     }
@@ -178,7 +178,7 @@ pub(crate) fn plan_jobs(run: &RunFacts, models: &Models) -> JobPlan {
     plan
 }
 
-fn asks(run: &RunFacts, model: &Plan, is_requested: bool) -> Vec<Ask> {
+fn asks(run: &RunFacts, model: &InductionPlan, is_requested: bool) -> Vec<Ask> {
     let has_passed = run.outcome == Some(Outcome::Success);
     if run.is_reasoning_trace {
         return if has_passed || !run.is_graded() { vec![Ask::Procedures] } else { Vec::new() };

@@ -1,7 +1,7 @@
 //! Follows the lines of a list from one version to the next, so that a line that waits for a person keeps its place.
 //!
 //! The writer changes "Check the depot" to "Check the depot Vrantik". [`Rewrite::without`] gives the text that is
-//! stored meanwhile, which still has the old line. Once a person approves, [`Place::insert`] puts the new line into the
+//! stored meanwhile, which still has the old line. Once a person approves, [`LinePosition::insert`] puts the new line into the
 //! version that is current by then.
 
 #[cfg(test)]
@@ -32,7 +32,7 @@ pub(crate) struct Rewrite<'a> {
 
 /// Where a line belongs in the version that was stored without it.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(crate) struct Place {
+pub(crate) struct LinePosition {
     /// The lines that stand in for it. An empty range is the position of a new line.
     stand_ins: Range<usize>,
     indent: usize,
@@ -50,7 +50,7 @@ pub(crate) struct Inserted {
 impl Rewrite<'_> {
     /// The text in which each of the `withheld` lines has given way to the lines that it replaces, and their places.
     /// `withheld` has ascending positions.
-    pub fn without(&self, withheld: &[usize]) -> (String, Vec<Place>) {
+    pub fn without(&self, withheld: &[usize]) -> (String, Vec<LinePosition>) {
         let successors = successors(&self.old, &self.new, withheld);
         let digests = Vec::from_iter(withheld.iter().map(|at| digest(self.new[*at])));
         let mut kept: Vec<String> = Vec::new();
@@ -68,7 +68,7 @@ impl Rewrite<'_> {
                     kept.push(numbered_like(old, line));
                 }
             }
-            places.push(Place {
+            places.push(LinePosition {
                 stand_ins: start..kept.len(),
                 indent: line.len() - line.trim_start().len(),
                 earlier: digests[..places.len()].to_vec(),
@@ -79,7 +79,7 @@ impl Rewrite<'_> {
     }
 }
 
-impl Place {
+impl LinePosition {
     /// For a line whose place was never noted: before the next step if it has a number, and otherwise last.
     pub fn guess(line: &str, text: &str) -> Self {
         let is_later_step = |other: &str| number(line).zip(number(other)).is_some_and(|(own, other)| other > own);

@@ -25,7 +25,7 @@ use std::sync::Arc;
 
 use self::unlogged::UnloggedRuns;
 pub(crate) use self::{
-    given::GivenLesson,
+    given::LessonInReply,
     meter::{ReportedCall, measured, row_of},
     recorded::file_id as open_file_of,
     setup::{RunSetup, RunTools},

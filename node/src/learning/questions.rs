@@ -47,7 +47,7 @@ pub(crate) enum Answer {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Question {
+pub(crate) struct KeptQuestion {
     pub bank: BankId,
     /// The tags of its run's projects and agent.
     pub tags: Vec<String>,
@@ -69,7 +69,7 @@ pub(crate) struct Question {
     pub answer: Option<Answer>,
 }
 
-impl Question {
+impl KeptQuestion {
     /// The same words about the same run are one question.
     pub fn id(&self) -> String {
         let hash = blake3::hash(format!("{} {} {}", self.bank, self.run, self.text).as_bytes());
@@ -127,12 +127,12 @@ impl Questions {
     }
 
     /// The open and the answered ones, oldest first.
-    pub fn all(&self) -> ApiResult<Vec<Question>> {
+    pub fn all(&self) -> ApiResult<Vec<KeptQuestion>> {
         let mut questions = Vec::new();
         for name in files::list(&self.dir)?.into_iter().filter(|name| name.ends_with(".json")) {
             let path = self.dir.join(name);
             let Some(bytes) = files::read(&path)? else { continue };
-            match integrity::decode::<Question>(&path, &bytes) {
+            match integrity::decode::<KeptQuestion>(&path, &bytes) {
                 Ok(question) => questions.push(question),
                 Err(error) => tracing::warn!(path = %path.display(), %error, "a question is damaged"),
             }
@@ -143,10 +143,10 @@ impl Questions {
 
     /// Makes `asked` the open questions about `runs`. One that has been answered is not asked again, and one
     /// that holds a lesson stays until it is.
-    pub fn replace_open(&self, runs: &[SourceId], asked: Vec<Question>) -> ApiResult<()> {
+    pub fn replace_open(&self, runs: &[SourceId], asked: Vec<KeptQuestion>) -> ApiResult<()> {
         let _changing = self.changing.lock();
         let mut earlier = self.all()?;
-        let ids = Vec::from_iter(asked.iter().map(Question::id));
+        let ids = Vec::from_iter(asked.iter().map(KeptQuestion::id));
         let mut count = earlier.len();
         for mut question in joined(asked) {
             match earlier.iter().find(|it| it.id() == question.id()) {
@@ -166,7 +166,7 @@ impl Questions {
             self.remove(&outdated)?;
             count -= 1;
         }
-        earlier.sort_by_key(Question::is_open);
+        earlier.sort_by_key(KeptQuestion::is_open);
         earlier.iter().take(count.saturating_sub(MAX_QUESTIONS)).try_for_each(|it| self.remove(it))
     }
 
@@ -174,14 +174,14 @@ impl Questions {
     pub fn close(&self, id: &str, answer: &Answer) -> ApiResult<()> {
         let _changing = self.changing.lock();
         match self.all()?.into_iter().find(|it| it.id() == id) {
-            Some(question) => self.write(&Question { answer: Some(answer.clone()), held: Vec::new(), ..question }),
+            Some(question) => self.write(&KeptQuestion { answer: Some(answer.clone()), held: Vec::new(), ..question }),
             None => Ok(()),
         }
     }
 
     /// Notes a person's decision on a waiting lesson, and returns the questions that have held it. One is closed once all
     /// that it holds has been decided.
-    pub fn note_decision(&self, lesson: &LessonId, answer: &Answer) -> ApiResult<Vec<Question>> {
+    pub fn note_decision(&self, lesson: &LessonId, answer: &Answer) -> ApiResult<Vec<KeptQuestion>> {
         let _changing = self.changing.lock();
         let mut decided = Vec::new();
         for mut question in self.all()?.into_iter().filter(|it| it.held.contains(lesson)) {
@@ -200,28 +200,28 @@ impl Questions {
         self.erase_all(|question| runs.contains(&question.run) && question.held.is_empty())
     }
 
-    pub fn erase_all(&self, is_unwanted: impl Fn(&Question) -> bool) -> ApiResult<()> {
+    pub fn erase_all(&self, is_unwanted: impl Fn(&KeptQuestion) -> bool) -> ApiResult<()> {
         let _changing = self.changing.lock();
         self.all()?.iter().filter(|it| is_unwanted(it)).try_for_each(|it| self.remove(it))
     }
 
-    fn write(&self, question: &Question) -> ApiResult<()> {
+    fn write(&self, question: &KeptQuestion) -> ApiResult<()> {
         Ok(files::replace_json(&self.path(question), question)?)
     }
 
-    fn remove(&self, question: &Question) -> ApiResult<()> {
+    fn remove(&self, question: &KeptQuestion) -> ApiResult<()> {
         files::remove(&self.path(question))?;
         Ok(())
     }
 
-    fn path(&self, question: &Question) -> PathBuf {
+    fn path(&self, question: &KeptQuestion) -> PathBuf {
         self.dir.join(format!("{}.json", question.id()))
     }
 }
 
 /// Two points of one run's feedback may lead to the same question, which then holds the lessons of both.
-fn joined(asked: Vec<Question>) -> Vec<Question> {
-    let mut questions: Vec<Question> = Vec::new();
+fn joined(asked: Vec<KeptQuestion>) -> Vec<KeptQuestion> {
+    let mut questions: Vec<KeptQuestion> = Vec::new();
     for question in asked {
         match questions.iter_mut().find(|it| it.id() == question.id()) {
             Some(same) => same.held.extend(question.held),

@@ -255,7 +255,7 @@ impl Admin {
         let total = self.network.counters().total;
         let limits = self.network.limit_hits();
         let (traffic, induction) = ((total.bytes_in, total.bytes_out), self.induction.meter());
-        let state = metrics::State { peers, routes, banks, limits, traffic, induction };
+        let state = metrics::MetricsState { peers, routes, banks, limits, traffic, induction };
         self.metrics.encode(state).map_err(|_| ApiError::failed("cannot encode the metrics"))
     }
 }

@@ -14,7 +14,7 @@ use crate::{
     environment::{self, environment_of, names_project},
     learning::ingest::Ingest,
     recall::{
-        agent_setups::{KnownSetup, Setup},
+        agent_setups::{AgentSetup, KnownSetup},
         kind_of_work::{added_tags, has_name, work_tags},
     },
     scope::{PLACED_TAG, USUAL_HOST_TAG},
@@ -62,7 +62,7 @@ impl<'a> ProjectAgents<'a> {
         if !has_name(&work) && self.agents.iter().any(gets_it) {
             return;
         }
-        let setup = Setup { bank: Some(bank.to_string()), work, ..Setup::default() };
+        let setup = AgentSetup { bank: Some(bank.to_string()), work, ..AgentSetup::default() };
         let name = self.name_of(&setup.work);
         if self.position(&name).is_none() {
             self.agents.push(Agent { name, next: NextConversation::of_agent(self.project, setup) });

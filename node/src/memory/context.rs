@@ -22,13 +22,13 @@ use folklore_store::{
 
 use super::runs::upcoming_key;
 use crate::{
-    advisor::{Advice, Advisor, Briefing, CHARS_PER_TOKEN, Call, Occasion, is_own_part},
+    advisor::{AdviceSearch, Advisor, BriefingAdvice, CHARS_PER_TOKEN, FinishedCall, Occasion, is_own_part},
     api::{self, ApiError, ApiResult, ContextRequest, ContextResponse},
     banks::{engine::local_bank, service::Banks},
     environment::{self, Environment, names_project},
     learning::{
         ingest::Ingest,
-        live_run::{GivenLesson, LiveRun, LiveRuns},
+        live_run::{LessonInReply, LiveRun, LiveRuns},
         teaching::Teacher,
     },
     privacy::{
@@ -182,7 +182,7 @@ impl Contexts {
         Ok(response)
     }
 
-    fn consult(&self, advisor: &mut Advisor<'_>, request: &ContextRequest) -> Vec<Advice> {
+    fn consult(&self, advisor: &mut Advisor<'_>, request: &ContextRequest) -> Vec<AdviceSearch> {
         if request.examples_only {
             return Vec::new();
         }
@@ -197,7 +197,7 @@ impl Contexts {
             Some(_) if query.trim().is_empty() => Vec::new(),
             Some(_) => advisor.advise(&Occasion { prompt: Some(query), ..Occasion::default() }),
             None if request.matches_only => {
-                advisor.advise(&Occasion { briefing: Some((Briefing::Matches, query)), ..Occasion::default() })
+                advisor.advise(&Occasion { briefing: Some((BriefingAdvice::Matches, query)), ..Occasion::default() })
             }
             None => {
                 let task = folklore_formats::task::unescaped(query);
@@ -206,7 +206,7 @@ impl Contexts {
                 {
                     self.ingest.library().templates.note(agent, &task, self.ingest.now_ms());
                 }
-                let briefing = Some((Briefing::Whole, task.as_str()));
+                let briefing = Some((BriefingAdvice::Whole, task.as_str()));
                 advisor.advise(&Occasion { briefing, prompt: Some(&task), ..Occasion::default() })
             }
         }
@@ -220,7 +220,7 @@ impl Contexts {
         request: &ContextRequest,
         named_work: Option<&[String]>,
         has_own_parts: bool,
-    ) -> Vec<Advice> {
+    ) -> Vec<AdviceSearch> {
         let upcoming = request.upcoming_run.as_ref().filter(|upcoming| upcoming.system_prompt.is_some());
         let Some(upcoming) = upcoming.filter(|_| self.may_lack_parts(advisor, has_own_parts)) else {
             return Vec::new();
@@ -327,15 +327,15 @@ fn event_of(request: &ContextRequest, run: Option<&RunInfo>) -> String {
 }
 
 /// A run that declares its lessons has had them, even those that are stopped.
-fn given_in(advice: &[Advice], is_declaration: bool) -> Vec<GivenLesson> {
+fn given_in(advice: &[AdviceSearch], is_declaration: bool) -> Vec<LessonInReply> {
     let mut given = Vec::new();
-    for Advice { selection, .. } in advice {
+    for AdviceSearch { selection, .. } in advice {
         for candidate in &selection.injected {
             let searched_chars = selection.is_by_similarity.then(|| compact::size(candidate.lesson.fields()));
-            given.push(GivenLesson { id: candidate.lesson.id(), searched_chars });
+            given.push(LessonInReply { id: candidate.lesson.id(), searched_chars });
         }
         if is_declaration {
-            given.extend(selection.stopped.iter().map(|it| GivenLesson::from(it.lesson.id())));
+            given.extend(selection.stopped.iter().map(|it| LessonInReply::from(it.lesson.id())));
         }
     }
     given
@@ -355,7 +355,7 @@ fn projects_of(request: &ContextRequest, run: Option<&RunInfo>, of_request: Envi
 }
 
 /// If the caller says that the call `has_failed`, it need not look like a failure, and its action may be empty.
-fn advise_on_call(advisor: &mut Advisor<'_>, action: &str, observation: &str, has_failed: bool) -> Vec<Advice> {
+fn advise_on_call(advisor: &mut Advisor<'_>, action: &str, observation: &str, has_failed: bool) -> Vec<AdviceSearch> {
     let has_shell = is_local_work(action);
     // These callers report exit codes, so an error that a command prints from a file is only that file's text.
     let shows_file =
@@ -367,14 +367,14 @@ fn advise_on_call(advisor: &mut Advisor<'_>, action: &str, observation: &str, ha
     if has_failed && failure.is_none() && !is_refused_call(observation) {
         failure = Some(Analysis::of_output(observation));
     }
-    let call = Call { action, observation, failure: failure.as_ref(), has_shell };
+    let call = FinishedCall { action, observation, failure: failure.as_ref(), has_shell };
     advisor.advise(&Occasion { call: Some(call), files: Some(&|| touched::by_spelling(action)), ..Occasion::default() })
 }
 
-fn to_response(advice: Vec<Advice>) -> ContextResponse {
+fn to_response(advice: Vec<AdviceSearch>) -> ContextResponse {
     let blocks: Vec<&str> = advice.iter().filter_map(|it| it.text.as_deref()).collect();
     let mut response = ContextResponse { text: blocks.join("\n"), ..ContextResponse::default() };
-    for Advice { selection, omitted, .. } in advice {
+    for AdviceSearch { selection, omitted, .. } in advice {
         response.lessons.extend(selection.injected.iter().map(|it| it.lesson.id().to_string()));
         response.held.extend(selection.held_ids().map(|id| id.to_string()));
         response.omitted += omitted;

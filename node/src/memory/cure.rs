@@ -18,7 +18,7 @@ use crate::{
     banks::shards::is_within,
     conversations::Conversations,
     recall::{Audience, Candidate, Eligibility, Selector},
-    stats::errors::{CountedError, Source},
+    stats::errors::{CountedError, ErrorSource},
     workspace::project,
 };
 
@@ -54,11 +54,16 @@ struct Search<'a> {
     only: Option<BankId>,
     audience: Audience<'a>,
     /// Where the error lines that the caller may read come from.
-    sources: &'a [Source],
+    sources: &'a [ErrorSource],
 }
 
 impl Services {
-    pub fn cure(&self, conversations: &Conversations, request: &CureRequest, sources: &[Source]) -> ApiResult<Cures> {
+    pub fn cure(
+        &self,
+        conversations: &Conversations,
+        request: &CureRequest,
+        sources: &[ErrorSource],
+    ) -> ApiResult<Cures> {
         let only = self.banks.search_filter(request.bank.as_deref())?;
         let (bank, other_banks) = match only {
             Some(_) => (only, OtherBanks::None),
@@ -208,7 +213,7 @@ impl Search<'_> {
 
     /// The errors of the project's episodes that lack a lesson.
     fn of_episodes(&self) -> ApiResult<Vec<Problem>> {
-        if !self.sources.contains(&Source::Conversation) {
+        if !self.sources.contains(&ErrorSource::Conversation) {
             return Ok(Vec::new());
         }
         let projects = &self.audience.projects;

@@ -45,8 +45,8 @@ use crate::{
     environment,
     learning::{
         induce::check_client,
-        ingest::{Backend, Bulk, Ingest, IngestError, MAX_REPORTED, Rejected, Report},
-        worker::{Induction, OpenImport, Plan, budget::Amount},
+        ingest::{Bulk, ExtractorBackend, Ingest, IngestError, MAX_REPORTED, PipelineReport, Rejected},
+        worker::{Induction, InductionPlan, OpenImport, budget::Amount},
     },
     privacy::{
         personal,
@@ -127,7 +127,7 @@ impl Importer {
         let readers = self.mailboxes.readers(&bank);
         let bank = bank.id;
         let _span = tracing::info_span!("import", bank = %short_bank_id(&bank)).entered();
-        let mut backend = Backend::named(&request.induce, &request.model, &self.induction.configured)?;
+        let mut backend = ExtractorBackend::named(&request.induce, &request.model, &self.induction.configured)?;
         check_client(&backend, &self.induction, self.jobs.banks.view, request.dry_run)?;
         check_paths(request)?;
         self.ingest.check_may_write(&bank)?;
@@ -224,8 +224,8 @@ impl Importer {
     }
 
     /// Decides whether a model backend judges runs, and returns a copy of its plan. `None` for any other backend.
-    fn model_plan(&self, backend: &mut Backend, request: &api::ImportRequest) -> Option<Plan> {
-        let Backend::Model(plan) = backend else { return None };
+    fn model_plan(&self, backend: &mut ExtractorBackend, request: &api::ImportRequest) -> Option<InductionPlan> {
+        let ExtractorBackend::Model(plan) = backend else { return None };
         // Judging whole transcripts would cost much of a client's subscription, and reflection needs no verdict.
         let is_judge_requested = request.model.judge.or(self.induction.configured.judge) == Some(true);
         if plan.target.client().is_some() && !is_judge_requested {
@@ -237,7 +237,7 @@ impl Importer {
     /// Opens the import's own model budget, if the request sets one, and charges the backend's jobs to it.
     fn open_budget(
         &self,
-        backend: &mut Backend,
+        backend: &mut ExtractorBackend,
         request: &api::ImportRequest,
     ) -> ApiResult<(Option<api::ImportBound>, Option<OpenImport>)> {
         let calls = request.max_calls;
@@ -245,7 +245,7 @@ impl Importer {
         if calls.is_none() && tokens.is_none() {
             return Ok((None, None));
         }
-        let Backend::Model(plan) = backend else {
+        let ExtractorBackend::Model(plan) = backend else {
             return Err(ApiError::bad_request(format!(
                 "'{}' costs no calls or tokens, so it takes no budget: give --induce a model or a client",
                 brief(&request.induce)
@@ -348,7 +348,7 @@ struct Reader<'a> {
     tables: TableTarget<'a>,
     edited_lines: EditedLines<'a>,
     readers: Readers,
-    public_writer: Option<public::Writer>,
+    public_writer: Option<public::PublicRole>,
     /// The import into the local bank of what `readers` may not see.
     withheld: Option<Bulk<'a>>,
     /// The ids in the label table that no run has had so far.
@@ -645,7 +645,7 @@ impl Reader<'_> {
         }
     }
 
-    fn add_report(&mut self, report: Report, file: &mut ImportedFile) {
+    fn add_report(&mut self, report: PipelineReport, file: &mut ImportedFile) {
         self.note_files.keep(&report.notes);
         for lesson in &report.lessons {
             if personal::words_from_prompt(lesson).is_some() && personal::names_bank(&lesson.tags) {

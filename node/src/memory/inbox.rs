@@ -10,7 +10,7 @@ use crate::{
     banks::service::Banks,
     conversations::Conversations,
     learning::{
-        episodes::{Authored, Episode, Episodes, State, unknown_episode},
+        episodes::{Authored, Episode, EpisodeState, Episodes, unknown_episode},
         teaching::Teacher,
     },
     privacy::sanitize::redacted,
@@ -30,7 +30,7 @@ impl Inbox {
     pub fn list(&self, conversations: &Conversations, request: &api::EpisodesRequest) -> ApiResult<api::EpisodeList> {
         let banks = self.banks.within(self.banks.search_filter(request.bank.as_deref())?);
         let mut statements = self.episodes.all()?;
-        statements.retain(|it| it.error.is_none() && it.state == State::Open && !is_learned_by_rules(it));
+        statements.retain(|it| it.error.is_none() && it.state == EpisodeState::Open && !is_learned_by_rules(it));
         statements.sort_by_key(|it| Reverse(it.at_ms));
         let mut open = self.episodes.unanswered(u64::MAX)?;
         open.extend(statements);
@@ -58,7 +58,7 @@ impl Inbox {
         if self.banks.all().iter().all(|bank| bank.id != episode.bank) {
             return Err(unknown_episode(&request.id));
         }
-        if let State::Answered(id) = episode.state {
+        if let EpisodeState::Answered(id) = episode.state {
             return Err(ApiError::refused(format!("the episode already has lesson {id}: correct or remove that")));
         }
         let taught = match (&request.lesson, episode.state) {
@@ -73,7 +73,7 @@ impl Inbox {
                 };
                 Some(self.episodes.answer(episode, authored)?)
             }
-            (None, State::Open) => self.episodes.decline(episode).map(|()| None)?,
+            (None, EpisodeState::Open) => self.episodes.decline(episode).map(|()| None)?,
             (None, _) => None,
         };
         self.teacher.save()?;

@@ -15,9 +15,9 @@ use crate::{
     banks::{blocking::BlockingPool, remote_runs::RemoteRuns, service::Banks},
     learning::{
         episodes::Episodes,
-        ingest::{Backend, Ingest},
+        ingest::{ExtractorBackend, Ingest},
         teaching::Teacher,
-        worker::{Induction, Plan, Subject, Work},
+        worker::{Induction, InductionPlan, JobMaterial, Work},
         writer::LessonWriter,
     },
     privacy::sanitize::brief,
@@ -111,12 +111,12 @@ impl Jobs {
     pub fn induction_info(&self) -> Option<api::InductionInfo> {
         let induction = &self.induction;
         let progress = induction.progress();
-        let service = Plan::of(&induction.configured).ok().map(|plan| plan.target.describe());
+        let service = InductionPlan::of(&induction.configured).ok().map(|plan| plan.target.describe());
         if service.is_none() && progress.waiting + progress.failed == 0 {
             return None;
         }
         Some(api::InductionInfo {
-            ended: Backend::for_ended_runs(induction) != Backend::Extractive,
+            ended: ExtractorBackend::for_ended_runs(induction) != ExtractorBackend::Extractive,
             service,
             waiting: progress.waiting as u64,
             failed: progress.failed as u64,
@@ -209,9 +209,9 @@ fn to_job(induction: &Induction, job: &Job, running: bool, held: &[u64]) -> api:
     let (ask, runs, service) = match &work {
         Ok(work) => {
             let ask = match Work::subject(&job.work) {
-                Some(Subject::Input(_)) => "reflection",
-                Some(Subject::Episode(_)) => "episode",
-                Some(Subject::Replies(_)) => "complaints",
+                Some(JobMaterial::Input(_)) => "reflection",
+                Some(JobMaterial::Episode(_)) => "episode",
+                Some(JobMaterial::Replies(_)) => "complaints",
                 None => work.ask.as_str(),
             };
             (ask.to_owned(), work.runs.iter().map(digest_hex).collect(), work.target.describe())

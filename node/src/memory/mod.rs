@@ -44,7 +44,7 @@ use folklore_store::storage::bank::BankInfo;
 use tokio_util::sync::CancellationToken;
 
 use self::services::Shared;
-pub use self::{admin::Opening, services::Parts};
+pub use self::{admin::Opening, services::MemoryParts};
 pub(crate) use self::{
     admin::{advice, check_closed_stores, check_losses},
     grades::Grades,
@@ -75,7 +75,7 @@ pub struct Memory(Arc<Services>);
 
 impl Memory {
     /// Builds the services from running components.
-    pub fn new(parts: Parts) -> Self {
+    pub fn new(parts: MemoryParts) -> Self {
         Self(Arc::new(Services::new(Arc::new(Shared::new(parts)), View::default())))
     }
 

@@ -7,7 +7,7 @@ use crate::{
     api::{self, ApiError, ApiResult, ErrorCode, Grade, GradeRequest, MIN_ID_PREFIX, TimeMs},
     learning::{
         ingest::WaitingLesson,
-        questions::{Answer, Question},
+        questions::{Answer, KeptQuestion},
     },
     mistakes::MistakeId,
     recall::{ApproveRequest, given_text},
@@ -17,7 +17,7 @@ use crate::{
 /// This site's open questions, oldest first. They may quote a customer, so only an approver may see them. Blocks.
 pub(crate) fn list(services: &Services) -> ApiResult<Vec<api::Question>> {
     let waiting = services.ingest.waiting().all()?;
-    let describe = |question: Question| api::Question {
+    let describe = |question: KeptQuestion| api::Question {
         id: question.id(),
         bank: question.bank.to_string(),
         project: project::main_name(&question.tags),
@@ -46,9 +46,9 @@ pub(super) fn mistakes_with_held_fix(services: &Services) -> ApiResult<Vec<Mista
 }
 
 /// The open questions of all banks, without those whose held changes have gone since the writer's last commit. Blocks.
-pub(super) fn all_open(services: &Services) -> ApiResult<Vec<Question>> {
+pub(super) fn all_open(services: &Services) -> ApiResult<Vec<KeptQuestion>> {
     let mut questions = services.lesson_writer.questions.all()?;
-    questions.retain(Question::is_open);
+    questions.retain(KeptQuestion::is_open);
     if questions.iter().any(|it| !it.held.is_empty()) {
         let waiting = services.ingest.waiting().all()?;
         questions.retain(|it| !it.is_obsolete(&waiting));
@@ -98,7 +98,7 @@ fn read_answer(words: &str) -> ApiResult<Answer> {
 }
 
 /// Returns the warnings about the correction.
-async fn correct(grades: Grades, question: &Question, correction: String) -> ApiResult<Vec<String>> {
+async fn correct(grades: Grades, question: &KeptQuestion, correction: String) -> ApiResult<Vec<String>> {
     let grade = Grade { correction: Some(correction), ..Outcome::Unknown.into() };
     let graded = grades.grade(GradeRequest::new(question.run_id(), grade)).await.map_err(|error| match error.code {
         ErrorCode::NotFound => ApiError::not_found(
@@ -137,7 +137,7 @@ fn decide(
 }
 
 /// The open question with this id or prefix, and the lessons that wait for it.
-fn find(services: &Services, prefix: &str) -> ApiResult<(Question, Vec<WaitingLesson>)> {
+fn find(services: &Services, prefix: &str) -> ApiResult<(KeptQuestion, Vec<WaitingLesson>)> {
     let mut found = open(services)?;
     found.retain(|it| prefix.len() >= MIN_ID_PREFIX && it.id().starts_with(prefix));
     if found.len() > 1 {
@@ -152,7 +152,7 @@ fn find(services: &Services, prefix: &str) -> ApiResult<(Question, Vec<WaitingLe
 }
 
 /// The open questions of the caller's banks and environment.
-fn open(services: &Services) -> ApiResult<Vec<Question>> {
+fn open(services: &Services) -> ApiResult<Vec<KeptQuestion>> {
     let banks = services.banks.all();
     let mut questions = all_open(services)?;
     questions.retain(|it| banks.iter().any(|bank| bank.id == it.bank));
@@ -160,6 +160,6 @@ fn open(services: &Services) -> ApiResult<Vec<Question>> {
     Ok(questions)
 }
 
-fn held_by<'w>(question: &Question, waiting: &'w [WaitingLesson]) -> Vec<&'w WaitingLesson> {
+fn held_by<'w>(question: &KeptQuestion, waiting: &'w [WaitingLesson]) -> Vec<&'w WaitingLesson> {
     waiting.iter().filter(|lesson| question.held.contains(&lesson.id())).collect()
 }

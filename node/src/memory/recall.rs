@@ -23,7 +23,7 @@ use crate::{
     },
     environment::environment_of,
     learning::{
-        live_run::{GivenLesson, LiveRuns},
+        live_run::{LessonInReply, LiveRuns},
         teaching::Teacher,
     },
     privacy::sanitize::redacted,
@@ -31,7 +31,7 @@ use crate::{
         Approvals, Audience, Eligibility, Library, Recipients,
         deliveries::Deliveries,
         embedders::{Embedders, to_embedder},
-        network_recall::{Gathered, Plan, Policy, RERANK_EXPLICIT, Responses},
+        network_recall::{Gathered, RERANK_EXPLICIT, Responses, SearchPlan, SearchPolicy},
         results::TrialRun,
     },
     stats::metrics::Metrics,
@@ -124,7 +124,7 @@ impl Recall {
         self.rank(lookup, responses)
     }
 
-    fn prepare(&self, mut request: api::RecallRequest) -> ApiResult<(Plan, Lookup)> {
+    fn prepare(&self, mut request: api::RecallRequest) -> ApiResult<(SearchPlan, Lookup)> {
         if let Some(attempts) = request.attempts {
             // Each attempt gets a different lesson.
             request.k = attempts;
@@ -175,14 +175,14 @@ impl Recall {
         self.deliveries.record_ids(lease, ids)?;
         let info = self.deliveries.leased_run(lease)?;
         self.live_runs.with_recorded(&info, |run| {
-            run.give("recall", &info.bank, ids.iter().copied().map(GivenLesson::from));
+            run.give("recall", &info.bank, ids.iter().copied().map(LessonInReply::from));
             Ok(())
         })
     }
 
-    fn plan(&self, Lookup { query, options, .. }: &Lookup, scope: api::Scope, within_ms: Option<u64>) -> Plan {
-        let policy = Policy::Explicit { scope, within_ms: deadline_ms(within_ms) };
-        Plan::new(&self.banks.catalogue, self.banks.within(options.bank), query, options, policy)
+    fn plan(&self, Lookup { query, options, .. }: &Lookup, scope: api::Scope, within_ms: Option<u64>) -> SearchPlan {
+        let policy = SearchPolicy::Explicit { scope, within_ms: deadline_ms(within_ms) };
+        SearchPlan::new(&self.banks.catalogue, self.banks.within(options.bank), query, options, policy)
     }
 
     /// Ranks local and remote candidates together. Caches the remote hits, so that the caller can show and rate them.

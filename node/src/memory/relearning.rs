@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_protocol::{
     AuthorId, LessonId,
-    rulebook::{Ending, Rulebook, Status},
+    rulebook::{Rulebook, Status, VersionEnd},
 };
 use folklore_store::storage::bank::BankInfo;
 
@@ -14,10 +14,10 @@ use crate::{
     api::ApiResult,
     banks::shards::Shards,
     learning::{
-        ingest::{Ingest, Placement, SourceId},
+        ingest::{Ingest, LessonPlacement, SourceId},
         writer::LessonWriter,
     },
-    recall::{relearning_progress::Progress, review::Review, rules::is_recovered},
+    recall::{relearning_progress::RelearningReport, review::Review, rules::is_recovered},
 };
 
 /// A line of void versions that no person has refused.
@@ -64,7 +64,7 @@ impl VoidVersions {
         }
         for (id, status) in rulebook.versions().filter(|(_, it)| it.loss.is_some()) {
             found.lost.insert(id);
-            found.is_any_refused |= status.ending >= Some(Ending::Undone);
+            found.is_any_refused |= status.ending >= Some(VersionEnd::Undone);
             rulebook.writers(&id).into_iter().for_each(|member| *found.lost_by.entry(member).or_default() += 1);
         }
         found
@@ -98,12 +98,12 @@ impl<'a> Relearning<'a> {
     pub fn follow(&self) -> ApiResult<bool> {
         let lost = &self.void.lost;
         let rewrites_lost =
-            |it: &Placement| it.replaces.iter().map(|(id, _)| id).chain(&it.merges).any(|id| lost.contains(id));
+            |it: &LessonPlacement| it.replaces.iter().map(|(id, _)| id).chain(&it.merges).any(|id| lost.contains(id));
         self.ingest.waiting().erase_all(|lesson| lesson.placement.as_ref().is_some_and(rewrites_lost))?;
         self.queue()?;
         let me = self.ingest.author();
         let progress =
-            Progress { pending: self.pending_here(), seen: self.void.lost_by.get(&me).copied().unwrap_or(0) };
+            RelearningReport { pending: self.pending_here(), seen: self.void.lost_by.get(&me).copied().unwrap_or(0) };
         let may_publish = !self.bank.is_public() && self.ingest.check_may_write(&self.bank.id).is_ok();
         if may_publish && self.published()?.get(&me).copied().unwrap_or_default() != progress {
             self.ingest.claim(&self.bank.id, vec![progress.to_claim()])?;
@@ -128,7 +128,7 @@ impl<'a> Relearning<'a> {
         Ok(counts)
     }
 
-    fn published(&self) -> ApiResult<BTreeMap<AuthorId, Progress>> {
+    fn published(&self) -> ApiResult<BTreeMap<AuthorId, RelearningReport>> {
         Ok(self.review.lineage.read(&self.review.banks)?.relearning().in_bank(&self.bank.id))
     }
 

@@ -51,8 +51,8 @@ use crate::{
     config::home::refuse_secret,
     environment::{self, Environment, environment_of},
     learning::{ingest::Ingest, live_run::LiveRuns, rejection::rejected_observation, writer::LessonWriter},
-    privacy::sanitize::{OperatorText, Redactions, altered, brief, placeholder, redacted},
-    recall::{agent_setups::Setup, deliveries::Deliveries, results::TrialRun},
+    privacy::sanitize::{PromptAndTools, Redactions, altered, brief, placeholder, redacted},
+    recall::{agent_setups::AgentSetup, deliveries::Deliveries, results::TrialRun},
     stats::run_ledger::RunKey,
     workspace::project,
 };
@@ -80,8 +80,8 @@ impl Runs {
         let api::PromptedBeginRequest { begin, system_prompt, tools } = request;
         let bank = self.banks.resolve(begin.bank.as_deref())?;
         let tools: Vec<String> = tools.into_iter().map(|tool| serde_json::Value::Object(tool).to_string()).collect();
-        let operator = OperatorText::new(&system_prompt, tools.iter().map(String::as_str));
-        let operator = OperatorText::with_agent_name(operator, begin.agent_name.as_deref());
+        let operator = PromptAndTools::new(&system_prompt, tools.iter().map(String::as_str));
+        let operator = PromptAndTools::with_agent_name(operator, begin.agent_name.as_deref());
         let is_fleet = self.ingest.library().is_fleet_bank(&bank.id);
         let work = match &operator {
             Some(operator) if is_fleet || operator.agent_name().is_some() => {
@@ -102,7 +102,7 @@ impl Runs {
             && !work.is_empty()
         {
             let confined = self.banks.view.bank.is_some();
-            let setup = Setup { bank: Some(bank.id.to_string()), confined, work, tools: Vec::new() };
+            let setup = AgentSetup { bank: Some(bank.id.to_string()), confined, work, tools: Vec::new() };
             self.ingest.library().setups.note(&project, setup, operator, self.ingest.now_ms());
         }
         Ok(api::BeginResponse { name: chosen_name.unwrap_or(begun.name), ..begun })

@@ -57,7 +57,7 @@ use crate::{
 
 /// The running components that a [`Memory`](super::Memory) is built from.
 #[derive(Clone)]
-pub struct Parts {
+pub struct MemoryParts {
     /// The data directory.
     pub home: Home,
     /// This process's exclusive lock on the home.
@@ -86,7 +86,7 @@ pub struct Parts {
 
 /// The state that all views of a memory have in common.
 pub(super) struct Shared {
-    parts: Parts,
+    parts: MemoryParts,
     ingest: Ingest,
     approvals: Approvals,
     episodes: Episodes,
@@ -112,8 +112,8 @@ pub(super) struct Shared {
 }
 
 impl Shared {
-    pub fn new(parts: Parts) -> Self {
-        let Parts { key, store, catalogue, engine, metrics, induction, .. } = parts.clone();
+    pub fn new(parts: MemoryParts) -> Self {
+        let MemoryParts { key, store, catalogue, engine, metrics, induction, .. } = parts.clone();
         let deliveries = Arc::new(Deliveries::new(store.clone(), engine.clone()));
         let ingest = Ingest::new(&parts.home, key, store, catalogue, engine, metrics, induction.clone());
         let accepts_curators = parts.home.config().bank.accept_approvals;
@@ -235,8 +235,20 @@ impl Services {
             sweeping: _,
             _adviser,
         } = &*shared;
-        let Parts { home, lock, key, store, catalogue, engine, network, metrics, embedding, induction, http, opening } =
-            parts;
+        let MemoryParts {
+            home,
+            lock,
+            key,
+            store,
+            catalogue,
+            engine,
+            network,
+            metrics,
+            embedding,
+            induction,
+            http,
+            opening,
+        } = parts;
         let ingest = &if view.bank.is_some() { ingest.without_personal() } else { ingest.clone() };
         let (me, verifying) = (key.author(), Arc::<Mutex<_>>::default());
         let banks = Arc::new(wire!(Banks: view, me, home, lock, store, catalogue, engine, key));

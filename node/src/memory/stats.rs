@@ -13,14 +13,14 @@ use crate::{
     banks::shards::Shards,
     privacy::sanitize::redacted,
     recall::Approvals,
-    stats::{errors::Source, usage::NO_BANK},
+    stats::{errors::ErrorSource, usage::NO_BANK},
 };
 
 const CANDIDATES: usize = 3;
 
 impl Services {
     /// `sources` are where the error lines that the caller may read come from. Blocks.
-    pub fn stats(&self, approvals: &Approvals, request: &StatsRequest, sources: &[Source]) -> ApiResult<Stats> {
+    pub fn stats(&self, approvals: &Approvals, request: &StatsRequest, sources: &[ErrorSource]) -> ApiResult<Stats> {
         let catalogue = self.ingest.catalogue();
         let usage = self.ingest.usage();
         let only = self.banks.search_filter(request.bank.as_deref())?;

@@ -8,7 +8,7 @@ use std::{
 use folklore_protocol::BankId;
 use serde::{Deserialize, Serialize};
 
-use super::{Effect, MistakeAgent, MistakeId, MistakenRun};
+use super::{MistakeAgent, MistakeId, MistakenRun, WriterResponse};
 use crate::{
     config::private_files::{FileError, HOOKS_DIR},
     precedents::CaseId,
@@ -26,7 +26,7 @@ const MAX_FACTS: usize = 2_000;
 pub(super) struct StoredOccurrence {
     pub naming: Option<Naming>,
     pub had_fix: bool,
-    pub effect: Effect,
+    pub effect: WriterResponse,
     pub line: Option<LineDigest>,
     pub decided_ms: u64,
 }

@@ -112,7 +112,7 @@ pub(crate) struct Occurrence {
     pub mistake: Option<MistakeRef>,
     /// Whether the run had been given one of the mistake's [`KnownMistake::fix_versions`].
     pub had_fix: bool,
-    pub effect: Effect,
+    pub effect: WriterResponse,
     /// The line that was written for it, as its lesson has it. `None` if the fix is a whole lesson.
     pub line: Option<String>,
 }
@@ -120,7 +120,7 @@ pub(crate) struct Occurrence {
 /// What the writer has done about an occurrence.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Effect {
+pub(crate) enum WriterResponse {
     /// These lessons fix it. One that waits for a person counts from when it is stored.
     Fixed(Vec<LessonId>),
     /// A person was asked. [`Mistakes::resolve`] takes the answer.
@@ -146,7 +146,7 @@ pub(crate) struct KnownMistake {
 }
 
 /// Feedback on a run of this site that has changed nothing.
-pub(crate) struct UnusedFeedback {
+pub(crate) struct IneffectiveFeedback {
     pub run: String,
     pub agent: MistakeAgent,
     pub at_ms: u64,
@@ -209,7 +209,7 @@ impl Mistakes {
 
     /// Lists a run's feedback as having changed nothing, in place of its earlier occurrences.
     pub fn record_unused(&self, bank: &BankId, run: &MistakenRun, reason: &str) -> ApiResult<()> {
-        let effect = Effect::Nothing(reason.to_owned());
+        let effect = WriterResponse::Nothing(reason.to_owned());
         let occurrence = Occurrence { mistake: None, had_fix: false, effect, line: None };
         self.record(bank, run, vec![occurrence]).map(drop)
     }
@@ -238,18 +238,18 @@ impl Mistakes {
     }
 
     /// Says what has become of a run's question about a mistake, once a person has answered it.
-    pub fn resolve(&self, run: CaseId, mistake: Option<MistakeId>, effect: Effect) -> ApiResult<()> {
+    pub fn resolve(&self, run: CaseId, mistake: Option<MistakeId>, effect: WriterResponse) -> ApiResult<()> {
         let mut journal = self.journal.lock();
         let Some(mut row) = journal.row(run).cloned() else { return Ok(()) };
         let is_of_it = |it: &&mut StoredOccurrence| it.naming.as_ref().map(Naming::id) == mistake;
         let Some(occurrence) =
-            row.occurrences.iter_mut().filter(is_of_it).max_by_key(|it| it.effect == Effect::Question)
+            row.occurrences.iter_mut().filter(is_of_it).max_by_key(|it| it.effect == WriterResponse::Question)
         else {
             return Ok(());
         };
         match (&mut occurrence.effect, bounded(effect)) {
-            (Effect::Fixed(fixes), Effect::Fixed(more)) => fixes.extend(more),
-            (asked @ Effect::Question, answered) => {
+            (WriterResponse::Fixed(fixes), WriterResponse::Fixed(more)) => fixes.extend(more),
+            (asked @ WriterResponse::Question, answered) => {
                 *asked = answered;
                 occurrence.decided_ms = self.now_ms();
             }
@@ -301,19 +301,19 @@ impl Mistakes {
         bank: &BankId,
         lost: &[(CaseId, Option<MistakeId>)],
         reason_if_lost: &str,
-    ) -> Vec<UnusedFeedback> {
+    ) -> Vec<IneffectiveFeedback> {
         let bank = self.ledger_bank(bank);
         let mut unused = Vec::new();
         for row in self.journal.lock().rows(&bank) {
             for occurrence in &row.occurrences {
                 let is_lost = || lost.contains(&(row.id(), occurrence.naming.as_ref().map(Naming::id)));
                 let reason = match &occurrence.effect {
-                    Effect::Nothing(reason) => reason.clone(),
-                    Effect::Question if is_lost() => reason_if_lost.to_owned(),
-                    Effect::Question | Effect::Fixed(_) => continue,
+                    WriterResponse::Nothing(reason) => reason.clone(),
+                    WriterResponse::Question if is_lost() => reason_if_lost.to_owned(),
+                    WriterResponse::Question | WriterResponse::Fixed(_) => continue,
                 };
                 let run = row.label.clone();
-                unused.push(UnusedFeedback { run, agent: row.agent.clone(), at_ms: row.at_ms, reason });
+                unused.push(IneffectiveFeedback { run, agent: row.agent.clone(), at_ms: row.at_ms, reason });
             }
         }
         unused.sort_by_key(|it| std::cmp::Reverse(it.at_ms));
@@ -355,9 +355,9 @@ fn naming_of(ledger: &Ledger, agent: &MistakeAgent, mistake: MistakeRef) -> Opti
     }
 }
 
-fn bounded(effect: Effect) -> Effect {
+fn bounded(effect: WriterResponse) -> WriterResponse {
     match effect {
-        Effect::Nothing(reason) => Effect::Nothing(one_line(&reason, MAX_REASON_BYTES)),
+        WriterResponse::Nothing(reason) => WriterResponse::Nothing(one_line(&reason, MAX_REASON_BYTES)),
         other => other,
     }
 }

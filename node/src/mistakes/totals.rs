@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use folklore_protocol::{BankId, LessonId};
 
 use super::{
-    Effect, Ledger, MistakeId, Mistakes,
+    Ledger, MistakeId, Mistakes, WriterResponse,
     journal::{Row, StoredOccurrence},
     ledger::add,
 };
@@ -73,7 +73,7 @@ impl Mistakes {
 
     /// The id of a lesson that still waits at this site is not published, because it may reveal a customer's words.
     fn stored_fixes(&self, bank: &BankId, occurrence: &StoredOccurrence) -> Vec<LessonId> {
-        let Effect::Fixed(lessons) = &occurrence.effect else { return Vec::new() };
+        let WriterResponse::Fixed(lessons) = &occurrence.effect else { return Vec::new() };
         lessons.iter().copied().filter(|id| self.library.is_stored_in(bank, id)).collect()
     }
 }

@@ -48,7 +48,7 @@ impl FromStr for CaseId {
 
 /// The agent that a case belongs to.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Agent {
+pub(crate) struct CaseAgent {
     #[serde(with = "as_text")]
     pub bank: BankId,
     /// The project's tag. Without one, the case is for every project.
@@ -60,7 +60,7 @@ pub(crate) struct Agent {
 /// How a case came to its site.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Origin {
+pub(crate) enum CaseOrigin {
     /// From the gateway, hooks or OTLP, with the name that its agent gave the run.
     Conversation {
         name: String,
@@ -78,7 +78,7 @@ pub(crate) enum Origin {
     },
 }
 
-impl Origin {
+impl CaseOrigin {
     pub fn name(&self) -> Option<&str> {
         match self {
             Self::Conversation { name } | Self::Recorded { name } => Some(name),
@@ -92,8 +92,8 @@ pub(crate) struct Case {
     #[serde(with = "as_text")]
     pub id: CaseId,
     #[serde(flatten)]
-    pub agent: Agent,
-    pub origin: Origin,
+    pub agent: CaseAgent,
+    pub origin: CaseOrigin,
     /// When its grade or its import arrived. Retention and rollbacks go by this time.
     pub graded_ms: u64,
     /// When an imported case took place, if its file says so.
@@ -105,7 +105,7 @@ pub(crate) struct Case {
     /// Its run followed this site's exception to a shared rule, so it is never pooled.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub stays_local: bool,
-    pub decisions: Vec<Decision>,
+    pub decisions: Vec<CaseDecision>,
 }
 
 impl Case {
@@ -117,11 +117,11 @@ impl Case {
 
 /// One situation of a case, and what its grade says about the answers to it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Decision {
+pub(crate) struct CaseDecision {
     /// The task or the latest prompt, without secrets.
     pub prompt: String,
     #[serde(flatten)]
-    pub context: Context,
+    pub context: SituationHashes,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub right: Option<RightAnswer>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -130,7 +130,7 @@ pub(crate) struct Decision {
 
 /// Hashes of a [`Situation`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Context {
+pub(crate) struct SituationHashes {
     /// Equal for the very same situation.
     pub key: u64,
     /// Equal after calls of one tool, and before any call.
@@ -140,7 +140,7 @@ pub(crate) struct Context {
     pub result: u32,
 }
 
-impl Context {
+impl SituationHashes {
     pub fn of(situation: &Situation) -> Self {
         Self {
             key: hash(&situation.key().tag()),

@@ -10,7 +10,7 @@ use folklore_store::example::{Situation, agent::may_be_same};
 
 use super::{
     accuracy,
-    case::{Agent, Case, CaseId, Context},
+    case::{Case, CaseAgent, CaseId, SituationHashes},
     disclosure::Disclosure,
     line::{Precedent, Wording},
     listing::Listing,
@@ -27,7 +27,7 @@ const MAX_WORDS_BYTES: usize = 72;
 /// A case as the index takes it. Making one is most of the work of adding a case, and needs no lock.
 pub(crate) struct IndexedCase {
     pub id: CaseId,
-    pub agent: Agent,
+    pub agent: CaseAgent,
     pub graded_ms: u64,
     pub(super) rows: Vec<Arc<Row>>,
 }
@@ -50,11 +50,11 @@ pub(crate) struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    pub fn like(agent: &'a Agent) -> Self {
+    pub fn like(agent: &'a CaseAgent) -> Self {
         Self { bank: agent.bank, projects: agent.project.as_slice(), work: agent.work.as_slice() }
     }
 
-    pub(super) fn gets_cases_of(&self, agent: &Agent) -> bool {
+    pub(super) fn gets_cases_of(&self, agent: &CaseAgent) -> bool {
         let theirs = agent.project.as_slice();
         let is_for_any = !names_project(self.projects) || !names_project(theirs);
         let has_project = is_for_any || theirs.iter().all(|tag| self.projects.contains(tag));
@@ -65,7 +65,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-impl Agent {
+impl CaseAgent {
     /// Whether their cases are kept and measured together.
     pub(super) fn is_same(&self, other: &Self) -> bool {
         self.bank == other.bank
@@ -86,7 +86,7 @@ pub(crate) struct Query<'a> {
 
 /// A shelf's new verdict, with the number of changes that it has covered.
 pub(super) struct Measurement {
-    agent: Agent,
+    agent: CaseAgent,
     group: u32,
     changes: usize,
     weak_fields: BTreeSet<String>,
@@ -127,7 +127,7 @@ impl CaseIndex {
 
     /// The nearest first.
     pub fn precedents(&self, query: &Query<'_>) -> Vec<Precedent> {
-        let context = Context::of(query.situation);
+        let context = SituationHashes::of(query.situation);
         let view = self.view(query.reader, context.group);
         if view.len() == 0 {
             return Vec::new();
@@ -182,7 +182,7 @@ impl CaseIndex {
     }
 
     /// The agents that get no precedents for some fields, with those fields.
-    pub fn stopped(&self) -> Vec<(Agent, BTreeSet<String>)> {
+    pub fn stopped(&self) -> Vec<(CaseAgent, BTreeSet<String>)> {
         let stopped = self.shelves.iter().filter(|shelf| !shelf.weak_fields.is_empty());
         stopped.map(|shelf| (shelf.agent.clone(), shelf.weak_fields.clone())).collect()
     }

@@ -3,7 +3,7 @@
 use std::{cmp::Reverse, collections::HashMap, time::Duration};
 
 use super::{
-    case::{Agent, CaseId},
+    case::{CaseAgent, CaseId},
     index::IndexedCase,
 };
 
@@ -30,7 +30,7 @@ fn surplus_beyond(cases: Vec<SizedCase<'_>>, of_agent: Limit, of_site: Limit) ->
     if cases.len() <= of_agent.cases && cases.iter().map(|(_, bytes)| bytes).sum::<u64>() <= of_agent.bytes {
         return Vec::new();
     }
-    let mut agents: Vec<(&Agent, Vec<SizedCase<'_>>)> = Vec::new();
+    let mut agents: Vec<(&CaseAgent, Vec<SizedCase<'_>>)> = Vec::new();
     for case in cases {
         match agents.iter_mut().find(|(agent, _)| agent.is_same(&case.0.agent)) {
             Some((_, own)) => own.push(case),

@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    case::Context,
+    case::SituationHashes,
     disclosure::Disclosure,
     labels::TOOL_FIELD,
     shelf::View,
@@ -43,7 +43,7 @@ pub(crate) struct CountedAnswer {
 pub(super) struct Wording<'a> {
     pub view: &'a View<'a>,
     pub disclosure: Disclosure<'a>,
-    pub reader: Context,
+    pub reader: SituationHashes,
 }
 
 impl Wording<'_> {

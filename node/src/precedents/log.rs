@@ -28,13 +28,13 @@ const SPARSE_PARTS: u64 = 4;
 
 /// Where a case is.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Place {
+pub(super) struct CasePosition {
     pub segment: u64,
     /// With the line break.
     pub line: Range<u64>,
 }
 
-impl Place {
+impl CasePosition {
     pub fn bytes(&self) -> u64 {
         self.line.end - self.line.start
     }
@@ -55,7 +55,7 @@ pub(super) struct CaseLog {
 
 impl CaseLog {
     /// Returns what `prepare` makes of each intact case, the latest to be written last.
-    pub fn open<T: Send>(home: &Path, prepare: impl Fn(Place, &Case) -> T + Sync) -> (Self, Vec<T>) {
+    pub fn open<T: Send>(home: &Path, prepare: impl Fn(CasePosition, &Case) -> T + Sync) -> (Self, Vec<T>) {
         let mut log = Self { dir: home.join(DIR), segments: BTreeMap::new() };
         let names = files::list(&log.dir).inspect_err(|error| tracing::warn!(%error, "cannot list the cases"));
         let number = |name: &String| name.strip_suffix(EXTENSION)?.parse::<u64>().ok();
@@ -72,7 +72,7 @@ impl CaseLog {
                 let lines = Vec::from_iter(files::lines_at(&content).filter(|(_, text)| text.ends_with(b"\n")));
                 segment = Segment { bytes: lines.last().map_or(0, |(line, _)| line.end), used: 0 };
                 let read = |(line, text): (Range<u64>, &[u8])| {
-                    let place = Place { segment: number, line };
+                    let place = CasePosition { segment: number, line };
                     Some((place.bytes(), prepare(place, &integrity::decode_line(&path, text)?)))
                 };
                 // A site with few cases needs no threads for this.
@@ -93,7 +93,7 @@ impl CaseLog {
     }
 
     /// Durably writes some cases, all or none.
-    pub fn append(&mut self, cases: &[&Case]) -> Result<Vec<Place>, FileError> {
+    pub fn append(&mut self, cases: &[&Case]) -> Result<Vec<CasePosition>, FileError> {
         let number = match self.segments.last_key_value() {
             Some((number, segment)) if segment.bytes < SEGMENT_BYTES && segment.used > 0 => *number,
             last => last.map_or(1, |(number, _)| number + 1),
@@ -105,7 +105,7 @@ impl CaseLog {
         for case in cases {
             let line_start = start + content.len() as u64;
             content.append(&mut files::at(&path, || integrity::encode(case))?);
-            places.push(Place { segment: number, line: line_start..start + content.len() as u64 });
+            places.push(CasePosition { segment: number, line: line_start..start + content.len() as u64 });
         }
         if start == 0 {
             files::replace(&path, &content)?;
@@ -125,7 +125,7 @@ impl CaseLog {
     }
 
     /// Durably erases some cases. That needs no disk space.
-    pub fn erase(&mut self, places: impl IntoIterator<Item = Place>) -> Result<(), FileError> {
+    pub fn erase(&mut self, places: impl IntoIterator<Item = CasePosition>) -> Result<(), FileError> {
         let mut by_segment = BTreeMap::<u64, Vec<Range<u64>>>::new();
         for place in places {
             by_segment.entry(place.segment).or_default().push(place.line);
@@ -144,7 +144,7 @@ impl CaseLog {
     }
 
     /// `None` if it is damaged.
-    pub fn read(&self, place: &Place) -> Result<Option<Case>, FileError> {
+    pub fn read(&self, place: &CasePosition) -> Result<Option<Case>, FileError> {
         let path = self.path(place.segment);
         let mut line = vec![0; place.bytes() as usize];
         files::at(&path, || File::open(&path)?.read_exact_at(&mut line, place.line.start))?;
@@ -152,17 +152,17 @@ impl CaseLog {
     }
 
     /// The lines of the file at `path` for which `has_words` holds, whether or not they are intact.
-    pub fn lines_with(&self, path: &Path, has_words: impl Fn(&str) -> bool) -> Result<Vec<Place>, FileError> {
+    pub fn lines_with(&self, path: &Path, has_words: impl Fn(&str) -> bool) -> Result<Vec<CasePosition>, FileError> {
         let Some(segment) = self.segments.keys().copied().find(|it| self.path(*it) == path) else {
             return Ok(Vec::new());
         };
         let content = files::read(path)?.unwrap_or_default();
         let found = files::lines_at(&content).filter(|(_, text)| has_words(&String::from_utf8_lossy(text)));
-        Ok(found.map(|(line, _)| Place { segment, line }).collect())
+        Ok(found.map(|(line, _)| CasePosition { segment, line }).collect())
     }
 
     /// Erases lines that hold no intact case.
-    pub fn erase_damaged(&self, places: &[Place]) -> Result<(), FileError> {
+    pub fn erase_damaged(&self, places: &[CasePosition]) -> Result<(), FileError> {
         places.iter().try_for_each(|it| files::blank_lines(&self.path(it.segment), std::slice::from_ref(&it.line)))
     }
 

@@ -45,7 +45,7 @@ use parking_lot::{Mutex, RecursiveRwLock};
 use rayon::prelude::*;
 
 pub(crate) use self::{
-    case::{Agent, Basis, Case, CaseId, Context, Decision, Origin, RightAnswer, WrongAnswer},
+    case::{Basis, Case, CaseAgent, CaseDecision, CaseId, CaseOrigin, RightAnswer, SituationHashes, WrongAnswer},
     given::label_key,
     index::{CaseIndex, IndexedCase, Query, Reader},
     labels::{Label, Provenance, answer_key, is_prose, labels_of},
@@ -55,7 +55,7 @@ pub(crate) use self::{
     log::DIR,
     pool::PeerCase,
     set_aside::{Period, SetAside},
-    store::KeptCase,
+    store::KeptPrecedent,
 };
 use self::{
     pool::Pool,
@@ -129,12 +129,12 @@ impl Precedents {
     }
 
     /// Notes a message that an agent has written.
-    pub fn note_message(&self, agent: &Agent, message: &str) {
+    pub fn note_message(&self, agent: &CaseAgent, message: &str) {
         self.replies.note(agent, message);
     }
 
     /// Whether an agent would get precedents. No case is kept for any other.
-    pub fn serves(&self, agent: &Agent) -> bool {
+    pub fn serves(&self, agent: &CaseAgent) -> bool {
         !self.is_withheld_from(Reader::like(agent))
     }
 
@@ -191,7 +191,7 @@ impl Precedents {
     }
 
     /// The kept cases for which `is_wanted` holds.
-    pub fn select(&self, mut is_wanted: impl FnMut(&KeptCase) -> bool) -> Vec<CaseId> {
+    pub fn select(&self, mut is_wanted: impl FnMut(&KeptPrecedent) -> bool) -> Vec<CaseId> {
         self.store.lock().cases.iter().filter(|(_, kept)| is_wanted(kept)).map(|(id, _)| *id).collect()
     }
 
@@ -255,7 +255,7 @@ impl Precedents {
     }
 
     /// The agents whose precedents predict no better than the commonest answer, with the fields concerned.
-    pub fn stopped(&self) -> Vec<(Agent, BTreeSet<String>)> {
+    pub fn stopped(&self) -> Vec<(CaseAgent, BTreeSet<String>)> {
         self.index.read().stopped()
     }
 
@@ -265,7 +265,7 @@ impl Precedents {
     }
 
     /// The agents that get none because they write prose.
-    pub fn prose_writers(&self) -> Vec<Agent> {
+    pub fn prose_writers(&self) -> Vec<CaseAgent> {
         if self.settings.prose { Vec::new() } else { self.replies.prose_writers() }
     }
 

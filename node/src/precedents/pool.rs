@@ -12,9 +12,9 @@ use folklore_store::storage::error::ReadError;
 
 use super::{
     Precedents,
-    case::{Agent, Case, CaseId},
+    case::{Case, CaseAgent, CaseId},
     index::IndexedCase,
-    pooled::{self, Version},
+    pooled::{self, CaseVersion},
     set_aside::SetAside,
     store::CaseStore,
 };
@@ -109,14 +109,14 @@ impl Precedents {
     }
 
     /// This site's own cases that may be pooled, and for which `is_wanted` holds.
-    pub fn versions(&self, is_wanted: impl Fn(&Agent) -> bool) -> Vec<(Version, CaseId)> {
+    pub fn versions(&self, is_wanted: impl Fn(&CaseAgent) -> bool) -> Vec<(CaseVersion, CaseId)> {
         let store = self.store.lock();
         let wanted = store.cases.iter().filter(|(_, kept)| !kept.stays_local && is_wanted(&kept.indexed.agent));
         wanted.map(|(id, kept)| (kept.version(), *id)).collect()
     }
 
     /// An own case, unless it has changed since it had this version.
-    pub fn read_version(&self, id: &CaseId, version: &Version) -> super::Result<Option<Case>> {
+    pub fn read_version(&self, id: &CaseId, version: &CaseVersion) -> super::Result<Option<Case>> {
         let store = self.store.lock();
         if store.cases.get(id).is_some_and(|kept| kept.version() == *version) { store.read(id) } else { Ok(None) }
     }
@@ -135,7 +135,7 @@ impl Precedents {
     }
 
     /// The pool ids of some agents' cases that would count if `periods` were set aside.
-    pub fn counted(&self, periods: &SetAside, is_wanted: impl Fn(&Agent) -> bool) -> HashSet<CaseId> {
+    pub fn counted(&self, periods: &SetAside, is_wanted: impl Fn(&CaseAgent) -> bool) -> HashSet<CaseId> {
         let (store, pool) = (self.store.lock(), self.pool.lock());
         let counted = pool.with_own(&store).filter(|(case, ..)| is_wanted(&case.agent) && !periods.has(case));
         counted.map(|(.., pool_id)| pool_id).collect()

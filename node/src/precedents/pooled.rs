@@ -18,7 +18,7 @@ use folklore_store::{
 use serde::{Deserialize, Serialize};
 
 use super::{
-    case::{Agent, Case, CaseId, Context, Decision, Origin, RightAnswer, WrongAnswer},
+    case::{Case, CaseAgent, CaseDecision, CaseId, CaseOrigin, RightAnswer, SituationHashes, WrongAnswer},
     labels::{Provenance, are_well_formed},
 };
 
@@ -29,12 +29,12 @@ const MAX_DECISIONS: usize = 8;
 
 /// One grade of one case. Its claim names it, so a site knows what it has sent even after the body is erased.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) struct Version {
+pub(crate) struct CaseVersion {
     content: [u8; 16],
     pub graded_ms: u64,
 }
 
-impl Version {
+impl CaseVersion {
     pub(super) fn new(pool_id: &CaseId, graded_ms: u64) -> Self {
         Self { content: pool_id.0.first_chunk().copied().unwrap_or_default(), graded_ms }
     }
@@ -87,7 +87,7 @@ struct SharedDecision {
 
 impl Content {
     fn of(case: &Case) -> Self {
-        let shared = |Decision { prompt, context, right, wrong }: &Decision| SharedDecision {
+        let shared = |CaseDecision { prompt, context, right, wrong }: &CaseDecision| SharedDecision {
             prompt: prompt.clone(),
             context: (context.key, context.group, context.attachments, context.result),
             right: right.clone().map(unlisted),
@@ -166,16 +166,16 @@ fn in_normal_form(json: String) -> String {
 pub(crate) fn from_lesson(lesson: &LessonDraft, bank: BankId) -> Option<(Case, AuthorId)> {
     let Body { site, graded_ms, position, content, .. } = body(lesson).filter(|it| it.content.is_well_formed())?;
     let site: AuthorId = site.parse().ok()?;
-    let decision = |SharedDecision { prompt, context: (key, group, attachments, result), right, wrong }| Decision {
+    let decision = |SharedDecision { prompt, context: (key, group, attachments, result), right, wrong }| CaseDecision {
         prompt,
-        context: Context { key, group, attachments, result },
+        context: SituationHashes { key, group, attachments, result },
         right: right.map(unlisted),
         wrong: wrong.map(|(key, is_corrected)| WrongAnswer { key, is_corrected }),
     };
     let case = Case {
         id: content.id.parse().ok()?,
-        agent: Agent { bank, project: content.project, work: content.work },
-        origin: Origin::Pooled { site: site.to_string() },
+        agent: CaseAgent { bank, project: content.project, work: content.work },
+        origin: CaseOrigin::Pooled { site: site.to_string() },
         graded_ms,
         dated_ms: content.dated_ms,
         position,
@@ -231,9 +231,9 @@ mod tests {
             assert!(lesson.class().is_case() && Example::of(&lesson).is_none());
             assert_eq!(folklore_store::catalogue::secret_in(&lesson), None);
 
-            let version = Version::new(&pool_id(&sent), sent.graded_ms);
+            let version = CaseVersion::new(&pool_id(&sent), sent.graded_ms);
             let teaching = version.teaching(&lesson);
-            assert_eq!(Version::of(&teaching), Some(version));
+            assert_eq!(CaseVersion::of(&teaching), Some(version));
             assert!(
                 matches!(&teaching, Claim::Taught { evidence, .. } if Grades::in_evidence(evidence).support() == 0)
             );

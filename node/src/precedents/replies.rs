@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-use super::{case::Agent, index::Reader, labels::is_prose};
+use super::{case::CaseAgent, index::Reader, labels::is_prose};
 use crate::{config::private_files::FileError, stats::counts_file::CountsFile};
 
 const LATEST_MESSAGES: usize = 24;
@@ -15,7 +15,7 @@ const MAX_AGENTS: usize = 1_024;
 #[derive(Clone, Serialize, Deserialize)]
 struct Messages {
     #[serde(flatten)]
-    agent: Agent,
+    agent: CaseAgent,
     /// Whether each of its latest messages was prose.
     were_prose: Vec<bool>,
 }
@@ -34,7 +34,7 @@ impl Replies {
         Self(CountsFile::open(path))
     }
 
-    pub fn note(&self, agent: &Agent, message: &str) {
+    pub fn note(&self, agent: &CaseAgent, message: &str) {
         let is_prose = is_prose(message);
         self.0.update(|agents| {
             let known = agents.iter().rposition(|it| it.agent.is_same(agent)).map(|at| agents.remove(at));
@@ -60,7 +60,7 @@ impl Replies {
         })
     }
 
-    pub fn prose_writers(&self) -> Vec<Agent> {
+    pub fn prose_writers(&self) -> Vec<CaseAgent> {
         self.0.read(|agents| agents.iter().filter(|it| it.are_prose()).map(|it| it.agent.clone()).collect())
     }
 

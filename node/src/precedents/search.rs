@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use super::{
-    case::Context,
+    case::SituationHashes,
     shelf::{Order, Row, View},
     tally::{Tally, tallies},
     words::WordKey,
@@ -61,7 +61,7 @@ pub(super) struct Task<'a> {
     pub words: &'a [WordKey],
     /// How many of those are neither numbers nor in any case.
     pub new_words: usize,
-    pub context: Context,
+    pub context: SituationHashes,
     /// Only earlier decisions count, if the task is itself one that is being predicted.
     pub before: Option<Order>,
 }

@@ -6,7 +6,7 @@ use std::{
 };
 
 use super::{
-    case::{Agent, Basis, Case, CaseId, Context, Decision, WrongAnswer},
+    case::{Basis, Case, CaseAgent, CaseDecision, CaseId, SituationHashes, WrongAnswer},
     labels::{Label, answer_key},
     words::{WordKey, words},
 };
@@ -20,7 +20,7 @@ pub(super) type Order = (u64, u64, u64, CaseId);
 /// A decision without its task's text.
 pub(super) struct Row {
     pub order: Order,
-    pub context: Context,
+    pub context: SituationHashes,
     /// Sorted and distinct, like `names`.
     pub words: Box<[WordKey]>,
     /// The words that could identify a person.
@@ -34,7 +34,7 @@ pub(super) struct Row {
 }
 
 impl Row {
-    pub fn of(case: &Case, decision: &Decision) -> Self {
+    pub fn of(case: &Case, decision: &CaseDecision) -> Self {
         let found = words(&decision.prompt);
         let names = found.iter().filter(|word| word.may_be_name(&decision.prompt));
         let labels = decision.right.as_ref().map_or(&[][..], |right| &right.labels);
@@ -86,8 +86,8 @@ pub(super) struct FieldCounts {
 
 pub(super) struct Shelf {
     /// That of its first case.
-    pub agent: Agent,
-    /// See [`Context::group`].
+    pub agent: CaseAgent,
+    /// See [`SituationHashes::group`].
     pub group: u32,
     /// By slot.
     pub rows: Vec<Option<Arc<Row>>>,
@@ -105,7 +105,7 @@ pub(super) struct Shelf {
 }
 
 impl Shelf {
-    pub fn new(agent: Agent, group: u32) -> Self {
+    pub fn new(agent: CaseAgent, group: u32) -> Self {
         Self {
             agent,
             group,

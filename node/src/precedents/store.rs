@@ -7,30 +7,30 @@ use std::{
 };
 
 use super::{
-    case::{Case, CaseId, Origin},
+    case::{Case, CaseId, CaseOrigin},
     index::IndexedCase,
     limits,
-    log::{CaseLog, Place},
-    pooled::{Version, pool_id},
+    log::{CaseLog, CasePosition},
+    pooled::{CaseVersion, pool_id},
 };
 use crate::config::private_files::FileError;
 
 /// A case that is kept.
-pub(crate) struct KeptCase {
+pub(crate) struct KeptPrecedent {
     pub indexed: Arc<IndexedCase>,
-    pub origin: Origin,
+    pub origin: CaseOrigin,
     /// See [`Case::fingerprint`].
     pub fingerprint: u64,
     /// See [`pool_id`].
     pub pool_id: CaseId,
     /// See [`Case::stays_local`].
     pub stays_local: bool,
-    place: Place,
+    place: CasePosition,
 }
 
-impl KeptCase {
-    pub fn version(&self) -> Version {
-        Version::new(&self.pool_id, self.indexed.graded_ms)
+impl KeptPrecedent {
+    pub fn version(&self) -> CaseVersion {
+        CaseVersion::new(&self.pool_id, self.indexed.graded_ms)
     }
 
     pub fn bytes(&self) -> u64 {
@@ -54,16 +54,16 @@ impl NewCase {
 
 pub(super) struct CaseStore {
     log: CaseLog,
-    pub cases: BTreeMap<CaseId, KeptCase>,
+    pub cases: BTreeMap<CaseId, KeptPrecedent>,
     /// The earlier versions of cases. A new version is written first, so a crash or an error may leave both.
-    replaced: Vec<Place>,
+    replaced: Vec<CasePosition>,
     /// Grows with every change of `cases`.
     pub revision: u64,
 }
 
 impl CaseStore {
     pub fn open(home: &Path) -> Self {
-        let (log, found) = CaseLog::open(home, |place, case| KeptCase {
+        let (log, found) = CaseLog::open(home, |place, case| KeptPrecedent {
             indexed: IndexedCase::of(case),
             origin: case.origin.clone(),
             fingerprint: case.fingerprint(),
@@ -76,7 +76,7 @@ impl CaseStore {
         store
     }
 
-    fn note(&mut self, kept: KeptCase) {
+    fn note(&mut self, kept: KeptPrecedent) {
         self.revision += 1;
         self.replaced.extend(self.cases.insert(kept.indexed.id, kept).map(|earlier| earlier.place));
     }
@@ -88,7 +88,7 @@ impl CaseStore {
         }
         let places = self.log.append(&Vec::from_iter(new.iter().map(|it| &it.case)))?;
         for (NewCase { case, indexed, fingerprint, pool_id }, place) in new.into_iter().zip(places) {
-            self.note(KeptCase {
+            self.note(KeptPrecedent {
                 indexed,
                 origin: case.origin,
                 fingerprint,
@@ -123,7 +123,11 @@ impl CaseStore {
     }
 
     /// The cases in the file at `path` for which `has_words` holds, and the other such lines.
-    pub fn find(&self, path: &Path, has_words: impl Fn(&str) -> bool) -> Result<(Vec<CaseId>, Vec<Place>), FileError> {
+    pub fn find(
+        &self,
+        path: &Path,
+        has_words: impl Fn(&str) -> bool,
+    ) -> Result<(Vec<CaseId>, Vec<CasePosition>), FileError> {
         let mut lines = BTreeMap::from_iter(
             self.log.lines_with(path, has_words)?.into_iter().map(|it| ((it.segment, it.line.start), it)),
         );
@@ -136,7 +140,7 @@ impl CaseStore {
         Ok((ids, lines.into_values().collect()))
     }
 
-    pub fn erase_damaged(&self, lines: &[Place]) -> Result<(), FileError> {
+    pub fn erase_damaged(&self, lines: &[CasePosition]) -> Result<(), FileError> {
         self.log.erase_damaged(lines)
     }
 

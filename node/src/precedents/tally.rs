@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
-    case::{Basis, Context},
+    case::{Basis, SituationHashes},
     labels::Label,
     shelf::{Row, newest_first},
 };
@@ -33,7 +33,7 @@ pub(super) struct Count<'a> {
 
 impl Count<'_> {
     /// An answer that has followed another result of a tool holds only if it has followed two different ones.
-    pub fn holds_for(&self, reader: Context) -> bool {
+    pub fn holds_for(&self, reader: SituationHashes) -> bool {
         let first = self.rows[0].context.result;
         self.rows.iter().any(|row| [0, reader.result].contains(&row.context.result) || row.context.result != first)
     }
@@ -51,7 +51,7 @@ pub(super) struct Tally<'a> {
 }
 
 /// One for each field that a right answer of `rows` has.
-pub(super) fn tallies(mut rows: Vec<&Row>, reader: Context) -> Vec<Tally<'_>> {
+pub(super) fn tallies(mut rows: Vec<&Row>, reader: SituationHashes) -> Vec<Tally<'_>> {
     if reader.result != 0 && rows.iter().any(|row| row.context.result == reader.result && row.basis.is_some()) {
         rows.retain(|row| row.context.result == reader.result);
     }
@@ -63,7 +63,7 @@ pub(super) fn tallies(mut rows: Vec<&Row>, reader: Context) -> Vec<Tally<'_>> {
     fields.into_iter().map(|field| tally(field, &rows, reader)).collect()
 }
 
-fn tally<'a>(field: &'a str, all: &[&'a Row], reader: Context) -> Tally<'a> {
+fn tally<'a>(field: &'a str, all: &[&'a Row], reader: SituationHashes) -> Tally<'a> {
     let first_label = |row: &Row| row.labels.iter().find(|(_, label)| label.field == field).map(|(key, _)| *key);
     let (rows, answers): (Vec<&Row>, Vec<u64>) = all.iter().filter_map(|row| Some((*row, first_label(row)?))).unzip();
     let mut recent = since_change(&answers);

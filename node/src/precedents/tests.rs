@@ -6,8 +6,8 @@ use super::{words::hash, *};
 const BANK: BankId = BankId([7; 32]);
 const ACCOUNTS: &str = "Reply with one of: Materials; Security; Tipping; Printing.";
 
-fn agent() -> Agent {
-    Agent { bank: BANK, project: None, work: None }
+fn agent() -> CaseAgent {
+    CaseAgent { bank: BANK, project: None, work: None }
 }
 
 /// A passed case. A higher `number` is later.
@@ -17,16 +17,16 @@ pub(super) fn case(number: u64, task: &str, answer: &str) -> Case {
 
 fn case_in(number: u64, situation: &Situation, answer: &str) -> Case {
     let right = RightAnswer { basis: Basis::Pass, labels: labels_of(&format!("respond: {answer}")) };
-    let context = Context::of(situation);
+    let context = SituationHashes::of(situation);
     Case {
         id: CaseId(*blake3::hash(&number.to_le_bytes()).as_bytes()),
         agent: agent(),
-        origin: Origin::Recorded { name: format!("run-{number}") },
+        origin: CaseOrigin::Recorded { name: format!("run-{number}") },
         graded_ms: number,
         dated_ms: None,
         position: 0,
         stays_local: false,
-        decisions: vec![Decision { prompt: situation.prompt.clone(), context, right: Some(right), wrong: None }],
+        decisions: vec![CaseDecision { prompt: situation.prompt.clone(), context, right: Some(right), wrong: None }],
     }
 }
 

@@ -11,7 +11,7 @@ use super::kind_of_work::has_name;
 use crate::{
     config::private_files::FileError,
     environment,
-    privacy::sanitize::OperatorText,
+    privacy::sanitize::PromptAndTools,
     scope::ToolFingerprints,
     stats::counts_file::{CountsFile, short_hash},
     workspace::project,
@@ -25,7 +25,7 @@ const USE_INTERVAL_MS: u64 = 3_600_000;
 /// What decides which lessons a run gets, apart from its project and its task.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Setup {
+pub(crate) struct AgentSetup {
     /// The id of its bank.
     pub bank: Option<String>,
     /// Whether it reads no other bank.
@@ -40,7 +40,7 @@ pub(crate) struct Setup {
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct KnownSetup {
-    pub setup: Setup,
+    pub setup: AgentSetup,
     pub offered: ToolFingerprints,
     /// The hash of the project's tag in production.
     project: String,
@@ -48,10 +48,10 @@ pub(crate) struct KnownSetup {
     used_ms: u64,
     /// It may have a customer's data, so it is never stored.
     #[serde(skip)]
-    operator: Arc<Mutex<Option<OperatorText>>>,
+    operator: Arc<Mutex<Option<PromptAndTools>>>,
 }
 
-impl Setup {
+impl AgentSetup {
     pub fn is_in(&self, banks: &[BankId]) -> bool {
         banks.iter().any(|bank| self.bank == Some(bank.to_string()))
     }
@@ -66,11 +66,11 @@ impl Setup {
 
 impl KnownSetup {
     /// The run's system prompt and tools. `None` if the run began before the daemon did.
-    pub fn operator(&self) -> Option<OperatorText> {
+    pub fn operator(&self) -> Option<PromptAndTools> {
         self.operator.lock().clone()
     }
 
-    fn has_tools_of(&self, operator: &OperatorText) -> bool {
+    fn has_tools_of(&self, operator: &PromptAndTools) -> bool {
         self.operator.lock().as_ref().is_some_and(|own| own.schemas().eq(operator.schemas()))
     }
 }
@@ -84,7 +84,7 @@ impl AgentSetups {
     }
 
     /// Notes a run in the project with this name, which may name an environment.
-    pub fn note(&self, project: &str, setup: Setup, operator: OperatorText, now_ms: u64) {
+    pub fn note(&self, project: &str, setup: AgentSetup, operator: PromptAndTools, now_ms: u64) {
         let (project, environment) = key_of(project);
         let is_same =
             |it: &KnownSetup| it.project == project && it.environment == environment && it.setup.is_same_agent(&setup);

@@ -19,7 +19,7 @@ use crate::{
     api::{ApiError, ApiResult, ErrorCode, RenameAgentRequest, RenamedAgent},
     config::private_files::FileError,
     environment::{self, environment_of},
-    privacy::sanitize::{OperatorText, brief, redacted},
+    privacy::sanitize::{PromptAndTools, brief, redacted},
 };
 
 /// The agents that this site knows.
@@ -46,7 +46,7 @@ impl Agents {
     /// The work tags of a run, its agent's own first. Empty if nothing names or describes the agent.
     ///
     /// `run` is any text that tells this run from others. A bad name is repaired, so that its agent goes on working.
-    pub fn identify(&self, operator: &OperatorText, run: &str, now_ms: u64) -> Vec<String> {
+    pub fn identify(&self, operator: &PromptAndTools, run: &str, now_ms: u64) -> Vec<String> {
         let inferred = self.prompts.note(operator, run, now_ms);
         let Some(sent) = operator.agent_name() else { return self.names.tags_of_unnamed(inferred) };
         let parsed = AgentName::parse(sent);
@@ -59,7 +59,7 @@ impl Agents {
     }
 
     /// Like [`Self::identify`], for a run in a trace or a log. Those may name an agent that sends no name to a gateway.
-    pub fn identify_logged(&self, operator: &OperatorText, run: &str, now_ms: u64) -> Vec<String> {
+    pub fn identify_logged(&self, operator: &PromptAndTools, run: &str, now_ms: u64) -> Vec<String> {
         let mut tags = self.identify(operator, run, now_ms);
         if !tags.is_empty() && !tags.iter().any(|tag| is_description(tag)) {
             tags.push(UNDESCRIBED.to_owned());

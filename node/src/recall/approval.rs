@@ -48,7 +48,7 @@ use crate::{
         private_files::{HOOKS_DIR, LessonSet},
     },
     packages::{PACKAGE_LINE, PackageVersions, package_of},
-    privacy::sanitize::{Reason, is_automatic, private_values_of, routine::effective_words, words::pieces},
+    privacy::sanitize::{PrivacyReason, is_automatic, private_values_of, routine::effective_words, words::pieces},
 };
 
 const SCAN_BATCH: usize = 256;
@@ -434,6 +434,6 @@ fn judged_text(lesson: &LessonDraft) -> String {
 fn has_secret(lesson: &Lesson, is_automatic: bool) -> bool {
     let shown = triggers::without_phrases(lesson.fields());
     let reasons = private_values_of(&shown, is_automatic || crate::workspace::notes::is_note(&shown.tags));
-    reasons.iter().any(|reason| *reason <= Reason::Opaque)
+    reasons.iter().any(|reason| *reason <= PrivacyReason::Opaque)
         || fires(&judged_text(lesson.fields()), Classes::CREDENTIAL).is_some()
 }

@@ -19,7 +19,7 @@ pub(crate) const UNNAMED_MODEL: &str = "unnamed";
 
 /// What wrote the lesson that a piece of evidence teaches.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Writer<'a> {
+pub(crate) enum LessonAuthor<'a> {
     Unknown,
     Grade,
     Extractor,
@@ -30,7 +30,7 @@ pub(crate) enum Writer<'a> {
     Model(&'a str),
 }
 
-impl<'a> Writer<'a> {
+impl<'a> LessonAuthor<'a> {
     /// `tags` are the lesson's.
     pub fn of(evidence: &'a Evidence, tags: &[String]) -> Self {
         Self::named(induced_by(evidence, tags))
@@ -83,15 +83,15 @@ pub(crate) fn induced_by<'a>(evidence: &'a Evidence, tags: &[String]) -> &'a str
 /// The evidence for a lesson's public copy. It tells only what kind of writer the original had.
 pub(crate) fn shared_evidence(original: &[Evidence], tags: &[String]) -> Evidence {
     // A person who teaches a model's text again has not written it.
-    let writer = original.iter().map(|it| Writer::of(it, tags)).min_by_key(|it| *it == Writer::Person);
+    let writer = original.iter().map(|it| LessonAuthor::of(it, tags)).min_by_key(|it| *it == LessonAuthor::Person);
     let name = match writer {
-        None | Some(Writer::Unknown | Writer::Grade) => "",
-        Some(Writer::Extractor) => learn::INDUCED_BY,
-        Some(Writer::Person) => PERSON,
-        Some(Writer::Agent) => AGENT,
-        Some(Writer::Import) => IMPORTED,
-        Some(Writer::Tidy) => TIDY_AUTHOR,
-        Some(Writer::Model(_)) => UNNAMED_MODEL,
+        None | Some(LessonAuthor::Unknown | LessonAuthor::Grade) => "",
+        Some(LessonAuthor::Extractor) => learn::INDUCED_BY,
+        Some(LessonAuthor::Person) => PERSON,
+        Some(LessonAuthor::Agent) => AGENT,
+        Some(LessonAuthor::Import) => IMPORTED,
+        Some(LessonAuthor::Tidy) => TIDY_AUTHOR,
+        Some(LessonAuthor::Model(_)) => UNNAMED_MODEL,
     };
     Evidence { agent: SHARED.into(), ..Evidence::told(name) }
 }
@@ -103,9 +103,9 @@ pub(crate) fn is_shared_copy(evidence: &Evidence) -> bool {
 
 impl Library {
     /// What wrote the lesson that a record teaches. `None` for any other claim.
-    pub fn writer<'a>(&self, record: &'a Record) -> Option<Writer<'a>> {
+    pub fn writer<'a>(&self, record: &'a Record) -> Option<LessonAuthor<'a>> {
         let Claim::Taught { lesson_id, evidence } = record.claim() else { return None };
         let lesson = self.catalogue.lesson(lesson_id).ok().flatten();
-        Some(Writer::of(evidence, lesson.as_ref().map(|it| it.tags.as_slice()).unwrap_or_default()))
+        Some(LessonAuthor::of(evidence, lesson.as_ref().map(|it| it.tags.as_slice()).unwrap_or_default()))
     }
 }

@@ -14,7 +14,7 @@ use folklore_protocol::Lesson;
 
 use super::{
     Candidate, Selector, compact,
-    eligibility::Status,
+    eligibility::CandidateStatus,
     folding::Wordings,
     ranked::Ranked,
     ranking::Section,
@@ -95,7 +95,7 @@ impl Selector<'_> {
         let mut places = FILLED_LESSONS.saturating_sub(self.selection.injected.len());
         ordinary.retain(|it| {
             let has_place = places > 0;
-            if has_place && self.is_new(&it.lesson) && self.eligibility.status(it) == Status::Eligible {
+            if has_place && self.is_new(&it.lesson) && self.eligibility.status(it) == CandidateStatus::Eligible {
                 places -= 1;
             }
             has_place

@@ -10,9 +10,9 @@ use folklore_store::{
 };
 
 use super::{
-    Candidate, Library, Place, Selector,
+    Candidate, Library, Selector, TextOrigin,
     conflicts::may_conflict,
-    network_recall::{Gathered, Plan, Policy},
+    network_recall::{Gathered, SearchPlan, SearchPolicy},
     tag_cache::CANDIDATES,
 };
 use crate::{
@@ -32,8 +32,8 @@ impl Library {
         };
         let options = QueryOptions { k: limit, min_score: Some(0.0), ..QueryOptions::default() };
         let plan_for = |query: &Query, project| {
-            let policy = Policy::Injection { project, is_hook: false };
-            Plan::new(&self.catalogue, all_shards(&self.catalogue, &info), query, &options, policy)
+            let policy = SearchPolicy::Injection { project, is_hook: false };
+            SearchPlan::new(&self.catalogue, all_shards(&self.catalogue, &info), query, &options, policy)
         };
         let query = Query::new(first);
         let mut plan = plan_for(&query, project);
@@ -49,7 +49,7 @@ impl Selector<'_> {
     /// `wording` come first.
     pub fn closest(&self, text: &str, wording: &Wording, limit: usize) -> Vec<Candidate> {
         let mut found: Vec<Candidate> =
-            self.triggered(text, Place::Prompt).into_iter().map(|it| it.candidate).collect();
+            self.triggered(text, TextOrigin::Prompt).into_iter().map(|it| it.candidate).collect();
         found.extend(self.ranked(text));
         found.extend(self.eligibility.remote.iter().filter_map(|hit| self.eligibility.remote_candidate(hit)));
         // In a bank of many projects, the best matches may all be other projects' lessons.

@@ -72,7 +72,7 @@ pub(crate) enum Decision {
     /// A member's writer would withdraw this lesson.
     ProposeRemoval { lesson: LessonId },
     /// What a curator has published a library's bank from. Ordered like `Description`.
-    Source { round: u32, revision: Option<Revision> },
+    Source { round: u32, revision: Option<FolderRevision> },
     /// An owner's choice whether the sites that agree pool their cases. Ordered like `CustomerData`.
     PoolCases { round: u32, on: bool },
     /// The grades that a project got in this period no longer count. `round` exceeds all that its author knew of.
@@ -97,7 +97,7 @@ impl Decision {
             }
             Self::Description { text, .. } => is_line(text, MAX_DESCRIPTION_BYTES),
             // The commit becomes an argument of git.
-            Self::Source { revision: Some(Revision { commit, .. }), .. } => {
+            Self::Source { revision: Some(FolderRevision { commit, .. }), .. } => {
                 !commit.is_empty() && commit.bytes().all(|byte| byte.is_ascii_hexdigit())
             }
             _ => true,
@@ -148,7 +148,7 @@ pub(crate) struct Decisions {
     pub customer_data: CustomerData,
     pub corrections: CorrectionRule,
     pub description: Description,
-    pub source: Source,
+    pub source: PublishedFrom,
     pub examples: ExampleSwitch,
     pub pooling: OwnerSwitch,
     pub rollbacks: Rollbacks,
@@ -207,7 +207,7 @@ impl Description {
 
 /// A version of a library bank's folder. The order of fields is part of the format.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Revision {
+pub(crate) struct FolderRevision {
     /// The latest commit that changed the folder.
     pub commit: String,
     /// That commit's Unix time.
@@ -218,15 +218,15 @@ pub(crate) struct Revision {
 
 /// What the bank was last published from.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Source {
+pub(crate) struct PublishedFrom {
     round: u32,
     /// `None` for a folder outside git, and for a release that did not record it.
-    pub revision: Option<Revision>,
+    pub revision: Option<FolderRevision>,
 }
 
-impl Source {
+impl PublishedFrom {
     /// The decision that overrides this one.
-    pub fn set(&self, revision: Option<Revision>) -> Decision {
+    pub fn set(&self, revision: Option<FolderRevision>) -> Decision {
         Decision::Source { round: self.round.saturating_add(1), revision }
     }
 }
@@ -314,7 +314,7 @@ impl Decisions {
         let mut customer_data = CustomerData::default();
         let mut corrections = CorrectionRule::default();
         let mut description = Description::default();
-        let mut source = Source::default();
+        let mut source = PublishedFrom::default();
         let mut examples = ExampleSwitch::default();
         let mut pooling = OwnerSwitch::default();
         let mut set_aside = Vec::new();
@@ -356,7 +356,7 @@ impl Decisions {
                     description = description.max(Description { round, text });
                 }
                 Some(Decision::Source { round, revision }) if curators.may_grant(record) => {
-                    source = source.max(Source { round, revision });
+                    source = source.max(PublishedFrom { round, revision });
                 }
                 Some(Decision::Verdicts { round, on }) if curators.is_by_owner(record) => {
                     verdicts.add_switch(round, on)

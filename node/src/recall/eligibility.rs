@@ -42,7 +42,7 @@ use crate::{
 
 /// The outcome of the checks for one candidate.
 #[derive(PartialEq, Eq)]
-pub(crate) enum Status {
+pub(crate) enum CandidateStatus {
     Eligible,
     /// It is disputed, or no member that the audience trusts backs it.
     Untrusted,
@@ -206,11 +206,11 @@ impl<'a> Eligibility<'a> {
 
     /// Whether the lesson with this id is trusted and passes every check.
     pub fn allows(&self, id: &LessonId) -> bool {
-        self.status_of(id) == Status::Eligible
+        self.status_of(id) == CandidateStatus::Eligible
     }
 
-    pub fn status_of(&self, id: &LessonId) -> Status {
-        self.load(id).map_or(Status::Untrusted, |candidate| self.status(&candidate))
+    pub fn status_of(&self, id: &LessonId) -> CandidateStatus {
+        self.load(id).map_or(CandidateStatus::Untrusted, |candidate| self.status(&candidate))
     }
 
     /// Whether a lesson that a search for `query` has found may come only for an error which `query` lacks.
@@ -220,20 +220,20 @@ impl<'a> Eligibility<'a> {
         !has_error && self.load(&lesson.id()).is_some_and(|candidate| self.waits_for_error(&candidate))
     }
 
-    pub(super) fn status(&self, candidate: &Candidate) -> Status {
+    pub(super) fn status(&self, candidate: &Candidate) -> CandidateStatus {
         let lesson = &candidate.lesson;
         if self.was_given(lesson) {
-            return Status::Repeated;
+            return CandidateStatus::Repeated;
         }
         if !self.is_valid(lesson) {
-            return Status::Invalid;
+            return CandidateStatus::Invalid;
         }
         match self.approvals.holds(lesson) {
-            Some(danger) => Status::Held(danger),
-            None if self.is_stopped(candidate) => Status::Stopped,
+            Some(danger) => CandidateStatus::Held(danger),
+            None if self.is_stopped(candidate) => CandidateStatus::Stopped,
             // A script may still run a suspended routine, for a run that was given it before.
-            None if self.library.is_suspended(&candidate.bank, lesson) => Status::Stopped,
-            None => Status::Eligible,
+            None if self.library.is_suspended(&candidate.bank, lesson) => CandidateStatus::Stopped,
+            None => CandidateStatus::Eligible,
         }
     }
 

@@ -12,7 +12,7 @@ use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 
 use crate::{
     scope::{Host, HostDigest, PLACED_TAG, Place},
-    scripts::routine::{self, Version},
+    scripts::routine::{self, RoutineVersion},
 };
 
 /// What an index keeps of its lessons.
@@ -50,7 +50,7 @@ impl<E: Entries> LessonIndex<E> {
 
 /// The routines by the ends of their call names.
 #[derive(Default)]
-pub(super) struct RoutineVersions(pub HashMap<Version, Vec<LessonId>>);
+pub(super) struct RoutineVersions(pub HashMap<RoutineVersion, Vec<LessonId>>);
 
 impl Entries for RoutineVersions {
     const TAG: &'static str = LessonMark::Routine.index_key();

@@ -37,10 +37,10 @@ use folklore_protocol::{BankId, Lesson, LessonDraft, LessonId, State};
 use folklore_store::catalogue::{Query, QueryOptions};
 
 use self::search::Matches;
-pub(crate) use self::{activity::Activity, phrases::Place, playbook::UsualHosts};
+pub(crate) use self::{activity::Activity, phrases::TextOrigin, playbook::UsualHosts};
 use super::{
     eligibility::Eligibility,
-    network_recall::{Plan, Policy, RERANK_EXPLICIT, RERANK_UNASKED},
+    network_recall::{RERANK_EXPLICIT, RERANK_UNASKED, SearchPlan, SearchPolicy},
     results::Recipients,
     selection::{Candidate, Selection},
     selector::Selector,
@@ -82,7 +82,9 @@ impl Selector<'_> {
             return self.finish();
         }
         let asked = may_ask.then(|| self.task_matches(prompt, false));
-        if !self.take_triggered(prompt, Place::Prompt) && (may_ask || self.eligibility.projects.iter().any(has_any)) {
+        if !self.take_triggered(prompt, TextOrigin::Prompt)
+            && (may_ask || self.eligibility.projects.iter().any(has_any))
+        {
             let mut matches = asked.unwrap_or_else(|| self.stored_matches(prompt));
             matches.retain(|it| self.eligibility.is_of_project(&it.lesson) && it.lesson.tags.is_fact_or_decision());
             if Analysis::of_prompt(prompt).is_none() {
@@ -101,25 +103,25 @@ impl Selector<'_> {
             return self.finish();
         }
         let matches = self.task_matches(query, false);
-        self.take_triggered(query, Place::Prompt);
+        self.take_triggered(query, TextOrigin::Prompt);
         self.take(matches, self.matches_left());
         self.finish()
     }
 
     /// The lessons that the phrases in a tool call bring, or its result does, if nothing shows that it failed.
     pub fn for_step(mut self, action: &str, output: &str) -> Selection {
-        let code = self.note_used_text(action, output, Place::Output);
+        let code = self.note_used_text(action, output, TextOrigin::Output);
         if !source::shows_source(action) {
-            self.take_triggered(output, Place::Output);
+            self.take_triggered(output, TextOrigin::Output);
         }
         if let Some(files) = source::edited_files(action) {
-            self.take_triggered(&files, Place::Command);
-            self.take_triggered(action, Place::Edit);
+            self.take_triggered(&files, TextOrigin::Command);
+            self.take_triggered(action, TextOrigin::Edit);
         } else {
-            self.take_triggered(action, Place::Command);
+            self.take_triggered(action, TextOrigin::Command);
         }
         if let Some(code) = code.filter(|code| !code.written.is_empty()) {
-            self.take_triggered(&code.text(), Place::NewCode);
+            self.take_triggered(&code.text(), TextOrigin::NewCode);
         }
         // Some frameworks send an exception's message with no sign of a failure.
         if let Some(error) = ToolError::of_unmarked(action, output) {
@@ -132,19 +134,19 @@ impl Selector<'_> {
     ///
     /// An author knows best when its lesson applies, so a phrase in the output leaves no room for a merely similar lesson.
     pub fn for_failure(mut self, action: &str, output: &str, errors: &Analysis) -> Selection {
-        self.note_used_text(action, output, Place::Failure);
+        self.note_used_text(action, output, TextOrigin::Failure);
         // Without a message there is nothing to search for but the tool.
         if errors.error.as_ref().is_some_and(ErrorSignature::is_hidden)
             && let Some(error) = &errors.tool_error
         {
             self.take(self.for_tool_error(error), MAX_CAUSES);
-            self.take_triggered(&errors.command, Place::Command);
+            self.take_triggered(&errors.command, TextOrigin::Command);
             return self.finish();
         }
         let query = Query::from_parsed(output, &errors.stated, &errors.causes).with_command(&errors.command);
         let query = self.refine(query);
         self.ask_holders(&query, false, Some(output));
-        let is_triggered = self.take_triggered(output, Place::Failure);
+        let is_triggered = self.take_triggered(output, TextOrigin::Failure);
         let mut matches = self.search_for_failure(&query, errors);
         if is_triggered {
             matches.similar.clear();
@@ -153,7 +155,7 @@ impl Selector<'_> {
         let room =
             if self.eligibility.audience.is_limited { self.matches_left() } else { self.eligibility.audience.matches };
         self.take(self.best(&matches), room);
-        self.take_triggered(&errors.command, Place::Command);
+        self.take_triggered(&errors.command, TextOrigin::Command);
         self.take_for_each_cause(&query, errors, &matches);
         self.finish()
     }
@@ -164,7 +166,7 @@ impl Selector<'_> {
         let quoting = once_with(|| self.quoting(errors)).flatten();
         let wrapped = errors.tool_error.iter().flat_map(|error| self.for_tool_error(error));
         let bound = self.bound_to(&errors.tags).into_iter().filter_map(|id| self.eligibility.load(&id));
-        let triggered = once_with(|| self.triggered(output, Place::Failure)).flatten();
+        let triggered = once_with(|| self.triggered(output, TextOrigin::Failure)).flatten();
         let mut known = tagged.chain(wrapped).chain(quoting).chain(bound).chain(triggered.map(|hit| hit.candidate));
         known.find(|it| self.eligibility.applies(&it.lesson) && !self.eligibility.is_stopped(it))
     }
@@ -187,7 +189,7 @@ impl Selector<'_> {
     }
 
     /// The stopped lessons that match `task` or have a phrase in one of `texts`. No holder is asked.
-    pub fn stopped_matches(&self, task: &str, texts: &[(&str, Place)]) -> Vec<Candidate> {
+    pub fn stopped_matches(&self, task: &str, texts: &[(&str, TextOrigin)]) -> Vec<Candidate> {
         let has_stopped =
             |bank: &BankId| self.library.stopped(bank, Recipients::ThisNode).is_ok_and(|ids| !ids.is_empty());
         if !self.eligibility.banks.iter().any(has_stopped) {
@@ -329,13 +331,13 @@ impl Selector<'_> {
         // An environment's own lessons come with the rankings.
         let main_project = audience.shared_projects.first().or(audience.projects.first());
         let project = if with_project { main_project } else { None };
-        let policy = Policy::Injection { project, is_hook: audience.is_hook };
+        let policy = SearchPolicy::Injection { project, is_hook: audience.is_hook };
         let options = if audience.is_fleet && output.is_none() {
             QueryOptions { k: audience.nearest, min_score: Some(0.0), ..QueryOptions::default() }
         } else {
             QueryOptions { k: audience.matches, ..QueryOptions::default() }
         };
-        let mut plan = Plan::new(catalogue, banks, query, &options, policy);
+        let mut plan = SearchPlan::new(catalogue, banks, query, &options, policy);
         if let Some(output) = output {
             plan.add_phrase_searches(output, main_project);
         }

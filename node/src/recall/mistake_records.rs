@@ -160,7 +160,7 @@ pub(crate) enum Entry {
 
 /// What an entry is about.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Subject {
+pub(crate) enum EntrySubject {
     Name(MistakeId),
     Sightings(MistakeId),
     Exposure(MistakeId),
@@ -170,14 +170,14 @@ pub(crate) enum Subject {
 }
 
 impl Entry {
-    pub fn subject(&self) -> Subject {
+    pub fn subject(&self) -> EntrySubject {
         match self {
-            Self::Named(naming) => Subject::Name(naming.id()),
-            Self::Seen(id, _) => Subject::Sightings(*id),
-            Self::Exposed(id, _) => Subject::Exposure(*id),
-            Self::Joined(one, other) => Subject::Join(*one, *other),
-            Self::Unresolved(environment, _) => Subject::Unresolved(environment.clone()),
-            Self::Compared(digest) => Subject::Comparison(*digest),
+            Self::Named(naming) => EntrySubject::Name(naming.id()),
+            Self::Seen(id, _) => EntrySubject::Sightings(*id),
+            Self::Exposed(id, _) => EntrySubject::Exposure(*id),
+            Self::Joined(one, other) => EntrySubject::Join(*one, *other),
+            Self::Unresolved(environment, _) => EntrySubject::Unresolved(environment.clone()),
+            Self::Compared(digest) => EntrySubject::Comparison(*digest),
         }
     }
 
@@ -227,11 +227,11 @@ pub(crate) struct DatedEntry {
 }
 
 /// What one site says.
-pub(crate) type SiteEntries = BTreeMap<Subject, DatedEntry>;
+pub(crate) type SiteEntries = BTreeMap<EntrySubject, DatedEntry>;
 
 /// Each author's latest entries in one bank.
 #[derive(Default)]
-pub(crate) struct MistakeRecords(BTreeMap<AuthorId, BTreeMap<Subject, Published>>);
+pub(crate) struct MistakeRecords(BTreeMap<AuthorId, BTreeMap<EntrySubject, Published>>);
 
 struct Published {
     record: Arc<Record>,

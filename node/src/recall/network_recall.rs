@@ -1,6 +1,6 @@
 //! The steps that every recall shares: plan the searches, ask the holders, judge their answers, and cache what was used.
 //!
-//! Explicit recall and automatic injection differ only in their [`Policy`]. The cache stands in for silent banks.
+//! Explicit recall and automatic injection differ only in their [`SearchPolicy`]. The cache stands in for silent banks.
 
 use std::{
     cell::LazyCell,
@@ -44,7 +44,7 @@ const CACHED_RANKING_HITS: u32 = 8;
 
 /// What a query is for. This decides which holders are asked, for what, and for how long.
 #[derive(Clone, Copy)]
-pub(crate) enum Policy<'a> {
+pub(crate) enum SearchPolicy<'a> {
     /// Any match, held lessons included. Asks for query-only banks, and with scope `network` for the others too.
     Explicit { scope: Scope, within_ms: u64 },
     /// Only lessons that may be injected, and only for query-only banks. A public bank never learns the project's tag,
@@ -63,7 +63,7 @@ struct BankSearch {
 }
 
 /// The searches of one query.
-pub(crate) struct Plan {
+pub(crate) struct SearchPlan {
     searches: Vec<BankSearch>,
     /// The banks that are searched in this node's own copy.
     held: Vec<BankInfo>,
@@ -92,22 +92,22 @@ pub(crate) struct Gathered {
     behind: BTreeSet<BankId>,
 }
 
-impl Plan {
+impl SearchPlan {
     /// A search for each of `banks` that `policy` asks for. Blocks on the disk.
     pub fn new(
         catalogue: &Catalogue,
         mut banks: Vec<BankInfo>,
         query: &Query,
         options: &QueryOptions,
-        policy: Policy<'_>,
+        policy: SearchPolicy<'_>,
     ) -> Self {
         let search = LazyCell::new(|| query.to_search(options));
         let plan = |bank: BankInfo| match (policy, catalogue.query_only(&bank.id)) {
-            (Policy::Explicit { scope: Scope::Local, .. } | Policy::Injection { .. }, None) => None,
-            (Policy::Explicit { within_ms, .. }, _) => {
+            (SearchPolicy::Explicit { scope: Scope::Local, .. } | SearchPolicy::Injection { .. }, None) => None,
+            (SearchPolicy::Explicit { within_ms, .. }, _) => {
                 Some(BankSearch { bank, search: search.clone(), within_ms, may_see_output: false })
             }
-            (Policy::Injection { project, is_hook }, Some(settings)) => {
+            (SearchPolicy::Injection { project, is_hook }, Some(settings)) => {
                 let mut search = search.clone();
                 search.injectable_only = true;
                 let project = if bank.is_public() { None } else { project };

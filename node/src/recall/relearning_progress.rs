@@ -11,14 +11,14 @@ const MAX_PAYLOAD_BYTES: usize = 16;
 
 /// The order of fields is part of the format.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Progress {
+pub(crate) struct RelearningReport {
     /// The rules that the member has yet to learn again.
     pub pending: u32,
     /// How many of its own versions it knows to be lost. If another site knows of more, the member has yet to begin.
     pub seen: u32,
 }
 
-impl Progress {
+impl RelearningReport {
     pub fn to_claim(self) -> Claim {
         Extension::new(EXTENSION_KIND, false, canonical::encode(&self)).to_claim()
     }
@@ -26,20 +26,20 @@ impl Progress {
 
 /// Each author's latest progress in each bank, after the sequence number of its record.
 #[derive(Default)]
-pub(crate) struct RelearningProgress(BTreeMap<(BankId, AuthorId), (u64, Progress)>);
+pub(crate) struct RelearningProgress(BTreeMap<(BankId, AuthorId), (u64, RelearningReport)>);
 
 impl RelearningProgress {
     /// Ignores a record of another kind. The result does not depend on the order of records.
     pub fn add(&mut self, record: &Record) {
         if let Some(extension) = Extension::of(record.claim()).filter(|it| it.kind == EXTENSION_KIND && !it.critical)
-            && let Ok(progress) = canonical::decode::<Progress, MAX_PAYLOAD_BYTES>(&extension.payload)
+            && let Ok(progress) = canonical::decode::<RelearningReport, MAX_PAYLOAD_BYTES>(&extension.payload)
         {
             let latest = self.0.entry((record.bank(), record.author())).or_default();
             *latest = (record.seq(), progress).max(*latest);
         }
     }
 
-    pub fn in_bank(&self, bank: &BankId) -> BTreeMap<AuthorId, Progress> {
+    pub fn in_bank(&self, bank: &BankId) -> BTreeMap<AuthorId, RelearningReport> {
         let of_bank = self.0.iter().filter(|((of, _), _)| of == bank);
         of_bank.map(|((_, author), (_, progress))| (*author, *progress)).collect()
     }

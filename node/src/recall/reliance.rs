@@ -12,8 +12,8 @@ use folklore_protocol::{
 use folklore_store::{lesson_class::Classified, storage::bank::BankInfo};
 
 use super::{
-    Candidate, Danger, Library, Selector, authorship::Writer, compact::FROM_ONE_RUN, results::may_be_persons_word,
-    rules::CORRECTED_TAG,
+    Candidate, Danger, Library, Selector, authorship::LessonAuthor, compact::FROM_ONE_RUN,
+    results::may_be_persons_word, rules::CORRECTED_TAG,
 };
 use crate::{api::Reliance, banks::visibility::short_bank_id, scope::PLACED_TAG};
 
@@ -188,14 +188,14 @@ fn fraction(rate: PassRate) -> String {
 
 /// The strongest backing of a lesson without results. What strangers say about their own lessons is left out.
 fn confirmation(lesson: &Lesson, standing: &Standing, is_team: bool) -> String {
-    let writers = Vec::from_iter(standing.evidence.iter().map(|evidence| Writer::of(evidence, &lesson.tags)));
+    let writers = Vec::from_iter(standing.evidence.iter().map(|evidence| LessonAuthor::of(evidence, &lesson.tags)));
     let members = standing.taught_by.saturating_sub(1).max(standing.helped).max(standing.endorsed);
     let runs: u64 = standing.evidence.iter().map(|evidence| u64::from(evidence.attempts)).sum();
     if standing.endorsed_by_curator {
         "Endorsed by a curator.".into()
     } else if !is_team {
         "Not confirmed by your team.".into()
-    } else if writers.contains(&Writer::Person) {
+    } else if writers.contains(&LessonAuthor::Person) {
         "Written by a person.".into()
     } else if members > 0 {
         format!("Confirmed by {members} {}.", if members == 1 { "member" } else { "members" })
@@ -206,11 +206,11 @@ fn confirmation(lesson: &Lesson, standing: &Standing, is_team: bool) -> String {
         format!("Seen {runs} times, counting earlier versions.")
     } else if standing.evidence.iter().any(|evidence| evidence.judged_by == FROM_VERDICT) {
         "Untried. A graded run failed without it, and this is the likeliest cause.".into()
-    } else if writers.contains(&Writer::Import) {
+    } else if writers.contains(&LessonAuthor::Import) {
         "Imported.".into()
     } else if runs > 0 {
         FROM_ONE_RUN.into()
-    } else if writers.contains(&Writer::Agent) || writers.contains(&Writer::Tidy) {
+    } else if writers.contains(&LessonAuthor::Agent) || writers.contains(&LessonAuthor::Tidy) {
         "Written by an agent.".into()
     } else {
         "Not confirmed.".into()

@@ -10,7 +10,7 @@ use folklore_protocol::LessonId;
 use folklore_store::lesson_class::Classified;
 
 use super::{
-    Candidate, Danger, Eligibility, Status,
+    Candidate, CandidateStatus, Danger, Eligibility,
     rules::{CORRECTED_TAG, were_compared},
 };
 use crate::{environment::environment_of, scope::Place};
@@ -70,11 +70,14 @@ impl Eligibility<'_> {
     /// `None` for a routine that the audience would not get anyway.
     fn preference(&self, routine: &Candidate) -> Option<Preference> {
         match self.status(routine) {
-            Status::Repeated => Some(Preference::AlreadyGiven),
-            Status::Eligible if routine.lesson.tags.has(CORRECTED_TAG) => Some(Preference::Corrected),
-            Status::Eligible => Some(Preference::Usable),
-            Status::Held(Danger::Unscreened) => Some(Preference::Unscreened),
-            Status::Held(_) | Status::Stopped | Status::Invalid | Status::Untrusted => None,
+            CandidateStatus::Repeated => Some(Preference::AlreadyGiven),
+            CandidateStatus::Eligible if routine.lesson.tags.has(CORRECTED_TAG) => Some(Preference::Corrected),
+            CandidateStatus::Eligible => Some(Preference::Usable),
+            CandidateStatus::Held(Danger::Unscreened) => Some(Preference::Unscreened),
+            CandidateStatus::Held(_)
+            | CandidateStatus::Stopped
+            | CandidateStatus::Invalid
+            | CandidateStatus::Untrusted => None,
         }
     }
 }

@@ -9,7 +9,7 @@ use folklore_store::{
     lesson_class::{Classified, LessonMark},
 };
 
-use super::{Candidate, Eligibility, Library, Seen, authorship::Writer, kind_of_work::work_tags, redacted};
+use super::{Candidate, Eligibility, Library, Seen, authorship::LessonAuthor, kind_of_work::work_tags, redacted};
 use crate::{
     environment::environment_of,
     scope::Host,
@@ -162,7 +162,7 @@ impl Eligibility<'_> {
         let is_by_model = |id: &LessonId| {
             let mut records =
                 self.readable_banks().filter_map(|bank| library.catalogue.claims(bank, id).ok()).flatten();
-            records.any(|record| matches!(library.writer(&record), Some(Writer::Model(_))))
+            records.any(|record| matches!(library.writer(&record), Some(LessonAuthor::Model(_))))
         };
         !successors.iter().all(is_by_model) && !successors.iter().any(has_same_code)
     }

@@ -11,7 +11,7 @@ use folklore_store::{lesson_class::Classified, sameness::identity};
 use super::{
     Recipients,
     danger::Danger,
-    eligibility::{Eligibility, Status},
+    eligibility::{CandidateStatus, Eligibility},
     lesson_use::Counts,
     library::Library,
     selection::{Candidate, Selection},
@@ -93,25 +93,25 @@ impl<'a> Selector<'a> {
                 continue;
             }
             let status = self.eligibility.status(&candidate);
-            if status == Status::Held(Danger::Unscreened) {
+            if status == CandidateStatus::Held(Danger::Unscreened) {
                 self.eligibility.approvals.note_need(candidate.lesson.id());
             }
             match status {
-                Status::Eligible => {
+                CandidateStatus::Eligible => {
                     self.inject(candidate);
                     injected += 1;
                 }
-                Status::Stopped => self.selection.stopped.push(candidate),
-                Status::Held(danger) if held < count && !self.eligibility.audience.seen.contains_key(&key) => {
+                CandidateStatus::Stopped => self.selection.stopped.push(candidate),
+                CandidateStatus::Held(danger) if held < count && !self.eligibility.audience.seen.contains_key(&key) => {
                     self.selection.held.push((candidate, danger));
                     held += 1;
                 }
                 // No search makes a run's grade count for a part of its playbook.
-                Status::Repeated if self.comes_with_playbook(&candidate.lesson) => {}
-                Status::Repeated => {
+                CandidateStatus::Repeated if self.comes_with_playbook(&candidate.lesson) => {}
+                CandidateStatus::Repeated => {
                     self.selection.found_again.insert(candidate.lesson.id());
                 }
-                Status::Held(_) | Status::Invalid | Status::Untrusted => {}
+                CandidateStatus::Held(_) | CandidateStatus::Invalid | CandidateStatus::Untrusted => {}
             }
         }
         injected

@@ -11,7 +11,7 @@ use folklore_store::lesson_class::Classified;
 use super::source::without_fence;
 use crate::{
     host::Host,
-    privacy::sanitize::routine::{Kind, SUBSTITUTION, Token, tokens},
+    privacy::sanitize::routine::{JsToken, JsTokenKind, SUBSTITUTION, tokens},
 };
 
 /// Release 0.1.8 gives every routine this tag, to hide it from earlier releases. It now affects only the routine's id.
@@ -20,7 +20,7 @@ const OBSOLETE_TAG: &str = "expires:0:needs-scripts";
 const VERSION_BYTES: usize = 3;
 
 /// The start of a lesson's id, with which its call name ends.
-pub(crate) type Version = [u8; VERSION_BYTES];
+pub(crate) type RoutineVersion = [u8; VERSION_BYTES];
 
 /// The name by which a script calls this version, such as `open_issue_3fa9c1`. So a run keeps the versions that it
 /// was given, and a run that was given none knows no name.
@@ -32,11 +32,11 @@ pub(crate) fn call_name_of(title: &str, id: &LessonId) -> String {
     format!("{title}_{}", data_encoding::HEXLOWER.encode(&version_of(id)))
 }
 
-pub(crate) fn version_of(id: &LessonId) -> Version {
+pub(crate) fn version_of(id: &LessonId) -> RoutineVersion {
     std::array::from_fn(|at| id.0[at])
 }
 
-pub(crate) fn version_in(call_name: &str) -> Option<Version> {
+pub(crate) fn version_in(call_name: &str) -> Option<RoutineVersion> {
     data_encoding::HEXLOWER.decode(call_name.rsplit_once('_')?.1.as_bytes()).ok()?.try_into().ok()
 }
 
@@ -49,7 +49,7 @@ pub(crate) fn call_names_in(code: &str) -> BTreeMap<&str, bool> {
     let mut names = BTreeMap::<&str, bool>::new();
     let mut declared = BTreeSet::new();
     for (position, token) in tokens.iter().enumerate() {
-        if token.kind != Kind::Name || !regex::regex!(r"^(?-u)[A-Za-z_]\w*_[0-9a-f]{6}$").is_match(&token.text) {
+        if token.kind != JsTokenKind::Name || !regex::regex!(r"^(?-u)[A-Za-z_]\w*_[0-9a-f]{6}$").is_match(&token.text) {
             continue;
         }
         let name = &code[token.at..token.at + token.text.len()];
@@ -89,7 +89,7 @@ pub(crate) fn spelled_calls(code: &str) -> Vec<SpelledCall> {
             open_brackets.push(position);
         } else if closes(token) {
             open_brackets.pop();
-        } else if token.kind == Kind::String && regex::regex!(r"^[\w.-]+$").is_match(&token.text) {
+        } else if token.kind == JsTokenKind::String && regex::regex!(r"^[\w.-]+$").is_match(&token.text) {
             let is_call = match open_brackets[..] {
                 [.., pair] if pair + 1 != position || !is_at(pair, "[") || !is_at(position + 1, ",") => false,
                 [.., list, _] if is_at(list, "[") => follows_yield(list),
@@ -110,7 +110,7 @@ pub(crate) fn called_tools(code: &str) -> BTreeSet<String> {
 
 impl SpelledCall {
     /// `tokens` begin with its arguments.
-    fn of(tool: &str, tokens: &[Token]) -> Self {
+    fn of(tool: &str, tokens: &[JsToken]) -> Self {
         let is_object = tokens.first().is_some_and(|first| first.is("{"));
         let mut call = Self { tool: tool.to_owned(), arguments: BTreeSet::new(), has_all_arguments: is_object };
         if !is_object {
@@ -125,7 +125,7 @@ impl SpelledCall {
             if depth > 1 || !(token.is("{") || token.is(",")) || next.is("}") {
                 continue;
             }
-            if matches!(next.kind, Kind::Name | Kind::String) {
+            if matches!(next.kind, JsTokenKind::Name | JsTokenKind::String) {
                 call.arguments.insert(next.text.clone());
             } else {
                 call.has_all_arguments = false;
@@ -135,23 +135,23 @@ impl SpelledCall {
     }
 }
 
-fn opens(token: &Token) -> bool {
+fn opens(token: &JsToken) -> bool {
     token.is("[") || token.is("(") || token.is("{")
 }
 
-fn closes(token: &Token) -> bool {
+fn closes(token: &JsToken) -> bool {
     token.is("]") || token.is(")") || token.is("}")
 }
 
-fn without_comments(code: &str) -> Vec<Token> {
+fn without_comments(code: &str) -> Vec<JsToken> {
     let mut tokens = tokens(code);
-    tokens.retain(|token| token.kind != Kind::Comment);
+    tokens.retain(|token| token.kind != JsTokenKind::Comment);
     tokens
 }
 
 /// The texts of the code's strings and templates.
 pub(crate) fn strings(code: &str) -> impl Iterator<Item = String> {
-    tokens(code).into_iter().filter(|token| token.kind == Kind::String).map(|token| token.text)
+    tokens(code).into_iter().filter(|token| token.kind == JsTokenKind::String).map(|token| token.text)
 }
 
 /// The hosts that the code may call: those of its URLs, and strings that have the form of a host. Code can join a host

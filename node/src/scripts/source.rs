@@ -1,6 +1,6 @@
 //! Turns what a model has written as a script into the code that it meant.
 
-use crate::privacy::sanitize::routine::{Kind, tokens};
+use crate::privacy::sanitize::routine::{JsTokenKind, tokens};
 
 const MAX_SAFE_INTEGER: u64 = (1 << 53) - 1;
 
@@ -19,7 +19,7 @@ pub(super) fn without_fence(code: &str) -> &str {
 fn with_exact_integers(code: &str) -> String {
     let mut exact = String::with_capacity(code.len());
     let mut copied = 0;
-    for token in tokens(code).iter().filter(|token| token.kind == Kind::Number) {
+    for token in tokens(code).iter().filter(|token| token.kind == JsTokenKind::Number) {
         let end = token.at + token.text.len();
         let is_decimal = !token.text.starts_with('0') && token.text.bytes().all(|byte| byte.is_ascii_digit());
         let is_safe = token.text.parse::<u64>().is_ok_and(|integer| integer <= MAX_SAFE_INTEGER);

@@ -8,7 +8,7 @@ use folklore_store::{example::agent, lesson_class::Classified, storage::bank::Ba
 
 use super::{
     joining::Joining,
-    mailbox::{Link, Location, Mailboxes, PUBLIC_SLOT, PageState, Settings},
+    mailbox::{JoinedMailbox, MailboxLink, MailboxLocation, Mailboxes, PUBLIC_SLOT, PageState},
     public_copy,
     teams::describe,
     transfer::{armor::Armored, bundle, cannot, contribution::SignedContribution},
@@ -20,7 +20,7 @@ use crate::{
     learning::ingest::{Ingest, IngestError},
     packages::PackageVersions,
     privacy::{
-        readers::{Readers, Source, public},
+        readers::{LessonSource, Readers, public},
         sanitize::Redactions,
     },
     recall::{Approvals, authorship::shared_evidence},
@@ -101,13 +101,22 @@ impl Community {
     }
 
     /// The public bank that a repository holds.
-    pub(super) fn look_up(&self, location: &Location, request: &CommunityRequest) -> ApiResult<Option<BankInfo>> {
+    pub(super) fn look_up(
+        &self,
+        location: &MailboxLocation,
+        request: &CommunityRequest,
+    ) -> ApiResult<Option<BankInfo>> {
         let tickets = self.mailboxes.look_up(location, &request.environment, false);
         let tickets = tickets.inspect_err(|_| self.mailboxes.remove_unused_copies())?.unwrap_or_default();
         Ok(tickets.iter().map(|ticket| ticket.bank()).find(BankInfo::is_public))
     }
 
-    pub(super) fn link(&self, bank: &BankInfo, location: Location, request: &CommunityRequest) -> ApiResult<Arc<Link>> {
+    pub(super) fn link(
+        &self,
+        bank: &BankInfo,
+        location: MailboxLocation,
+        request: &CommunityRequest,
+    ) -> ApiResult<Arc<MailboxLink>> {
         let (id, branch) = (bank.id.to_string(), request.branch);
         // Following a bank again never narrows it.
         let mut packages = request.packages.clone();
@@ -118,7 +127,7 @@ impl Community {
         }
         packages.sort();
         packages.dedup();
-        let settings = Settings {
+        let settings = JoinedMailbox {
             bank: id,
             location,
             projects: Vec::new(),
@@ -131,7 +140,12 @@ impl Community {
         self.mailboxes.attach(settings, &request.environment)
     }
 
-    fn attach(&self, bank: &BankInfo, location: Location, request: &CommunityRequest) -> ApiResult<api::MailboxStatus> {
+    fn attach(
+        &self,
+        bank: &BankInfo,
+        location: MailboxLocation,
+        request: &CommunityRequest,
+    ) -> ApiResult<api::MailboxStatus> {
         let link = self.link(bank, location, request)?;
         link.sync();
         describe(&self.banks, &link, bank)
@@ -149,7 +163,9 @@ impl Community {
         if original.class().is_case() {
             return Err(ApiError::refused("an example has a user's words, so it stays in its private bank"));
         }
-        if let Err(reason) = Readers::Public.admit(&Source::of_stored(&original, &self.mailboxes.readers(&source))) {
+        if let Err(reason) =
+            Readers::Public.admit(&LessonSource::of_stored(&original, &self.mailboxes.readers(&source)))
+        {
             let remedy = "to publish its advice, write it anew with 'folklore teach --bank'";
             return Err(ApiError::refused(format!(
                 "the lesson stays private, because it comes from {reason}: {remedy}"
@@ -238,13 +254,13 @@ impl Community {
 }
 
 /// The place of a public bank in the repository at `url`.
-pub(crate) fn checked_location(url: &str) -> ApiResult<Location> {
+pub(crate) fn checked_location(url: &str) -> ApiResult<MailboxLocation> {
     // Python's build tools refuse a URL without a host.
     let url = url.strip_prefix("file://localhost").filter(|path| path.starts_with('/')).unwrap_or(url);
     if !std::path::Path::new(url.trim_start_matches("file://")).is_absolute() {
         remote::check_shared(url).map_err(ApiError::bad_request)?;
     }
-    Ok(Location { url: url.to_owned(), slot: PUBLIC_SLOT.into(), checkout: None })
+    Ok(MailboxLocation { url: url.to_owned(), slot: PUBLIC_SLOT.into(), checkout: None })
 }
 
 /// A lesson without its projects and its agents, and without the tags that refer to a project's files or lessons.

@@ -11,13 +11,13 @@ use self::revision::Relation;
 use super::{
     bank_folder::{BankFolder, FileOrigin, GitHistory, SourceFile},
     community::{Community, checked_location},
-    mailbox::{Link, Location, PUBLIC_SLOT},
+    mailbox::{MailboxLink, MailboxLocation, PUBLIC_SLOT},
     teams::describe,
 };
 use crate::{
     api::{ApiError, ApiResult, BankCreateRequest, CommunityRequest, FolderChanges, FolderRequest, PublishedFolder},
     privacy::sanitize::brief,
-    recall::decisions::Source,
+    recall::decisions::PublishedFrom,
     workspace::project::Project,
 };
 
@@ -97,10 +97,10 @@ fn objections(
 }
 
 /// The checkout's git settings apply, because a CI job keeps its token there.
-fn location(community: &Community, request: &FolderRequest) -> ApiResult<Location> {
+fn location(community: &Community, request: &FolderRequest) -> ApiResult<MailboxLocation> {
     let checkout = Some(Project::of(&request.folder).root).filter(|root| root.join(".git").exists());
     if let Some(url) = &request.remote {
-        return Ok(Location { checkout, ..checked_location(url)? });
+        return Ok(MailboxLocation { checkout, ..checked_location(url)? });
     }
     let no_remote = || ApiError::bad_request("the folder's checkout has no remote: name a repository with --to");
     let (_, remotes) =
@@ -113,9 +113,9 @@ fn fetch(
     community: &Community,
     bank: &BankInfo,
     folder: &BankFolder,
-    location: Location,
+    location: MailboxLocation,
     request: &CommunityRequest,
-) -> ApiResult<Arc<Link>> {
+) -> ApiResult<Arc<MailboxLink>> {
     if bank.name != folder.name {
         return Err(ApiError::bad_request(format!(
             "{} holds the bank '{}', and a bank cannot be renamed: use that name in bank.toml",
@@ -196,7 +196,7 @@ impl Update {
     }
 
     /// Records the folder's revision. Unless forced, refuses changes that may undo newer work.
-    fn set_source(&mut self, folder: &Path, source: &Source, force: bool) -> ApiResult<()> {
+    fn set_source(&mut self, folder: &Path, source: &PublishedFrom, force: bool) -> ApiResult<()> {
         let current = revision::current(folder);
         let doubt = match (&current, &source.revision) {
             _ if force => None,

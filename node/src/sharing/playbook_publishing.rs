@@ -21,7 +21,7 @@ use crate::{
     api::{self, ApiError, ApiResult, ErrorCode, LeftOutPart, OtherBanks, PartAction, SetAsideReason},
     banks::views::to_view,
     privacy::{
-        readers::{Readers, Source},
+        readers::{LessonSource, Readers},
         sanitize::{is_automatic, redacted},
     },
     recall::{Audience, Danger, Eligibility, authorship::shared_evidence, danger_by_rules},
@@ -187,7 +187,9 @@ impl Plan {
 }
 
 fn check_source(part: &Lesson, stored_for: &Readers) -> Result<(), String> {
-    Readers::Public.admit(&Source::of_stored(part, stored_for)).map_err(|source| format!("it comes from {source}"))
+    Readers::Public
+        .admit(&LessonSource::of_stored(part, stored_for))
+        .map_err(|source| format!("it comes from {source}"))
 }
 
 /// A site does not publish what its own agents are not given.

@@ -16,7 +16,7 @@ pub(crate) use self::upgrades::Upgrades;
 use super::{
     governance::Governance,
     joining::Joining,
-    mailbox::{Link, Location, Mailboxes, Settings},
+    mailbox::{JoinedMailbox, MailboxLink, MailboxLocation, Mailboxes},
 };
 use crate::{
     api::{self, ApiError, ApiResult, GitEnvironment, TeamRequest},
@@ -42,7 +42,7 @@ struct Checkout {
     tags: Vec<String>,
     user: Option<String>,
     /// The places that may hold the mailbox, best first. Never empty.
-    locations: Vec<Location>,
+    locations: Vec<MailboxLocation>,
 }
 
 impl Teams {
@@ -52,14 +52,14 @@ impl Teams {
         let Checkout { tags, user, mut locations } = self.checkout(request, "new")?;
         let (mut location, earlier) = (locations.remove(0), self.mailboxes.of_project(&tags));
         let name = member_name(request, earlier.as_deref(), user)?;
-        let is_elsewhere = |link: &&Link| request.remote.is_none() && link.settings.location.url != location.url;
+        let is_elsewhere = |link: &&MailboxLink| request.remote.is_none() && link.settings.location.url != location.url;
         if let Some(link) = earlier.as_deref().filter(is_elsewhere) {
             let url = &link.settings.location.url;
             return Err(ApiError::refused(format!(
                 "this project's team keeps its lessons at {url}: give that, or their new location, as --remote"
             )));
         }
-        let current = earlier.as_deref().and_then(Link::bank);
+        let current = earlier.as_deref().and_then(MailboxLink::bank);
         // Before anything is created.
         let checked = self.check_no_rival(&location, request, request.new || current.is_some());
         self.mailboxes.remove_unused_copies();
@@ -69,7 +69,7 @@ impl Teams {
             Some(bank) => (bank, false),
             None => (self.create_bank(&request.bank)?, true),
         };
-        location.slot = Location::slot_of(&bank);
+        location.slot = MailboxLocation::slot_of(&bank);
         let joined = self.enter(&bank, location, tags, name, request)?;
         drop(changing);
         self.leave_replaced_teams()?;
@@ -77,7 +77,7 @@ impl Teams {
     }
 
     /// Checks that the repository can be reached, and unless `is_wanted`, that no teammate has started a team there.
-    fn check_no_rival(&self, location: &Location, request: &TeamRequest, is_wanted: bool) -> ApiResult<()> {
+    fn check_no_rival(&self, location: &MailboxLocation, request: &TeamRequest, is_wanted: bool) -> ApiResult<()> {
         let teams = self.mailboxes.teams_at(location, &request.environment, request.ci)?;
         if is_wanted {
             return Ok(());
@@ -85,7 +85,7 @@ impl Teams {
         for id in teams {
             // A repository that is given as `--remote` may serve the teams of several projects.
             if request.remote.is_some() {
-                let mailbox = Location { slot: id.clone(), ..location.clone() };
+                let mailbox = MailboxLocation { slot: id.clone(), ..location.clone() };
                 let tickets = self.mailboxes.look_up(&mailbox, &request.environment, request.ci)?.unwrap_or_default();
                 if !tickets.iter().any(|ticket| ticket.bank().name == request.bank) {
                     continue;
@@ -157,18 +157,18 @@ impl Teams {
     /// user can say that the project has moved.
     fn find(
         &self,
-        locations: Vec<Location>,
+        locations: Vec<MailboxLocation>,
         request: &TeamRequest,
-        earlier: Option<&Link>,
-    ) -> ApiResult<(BankInfo, Location)> {
+        earlier: Option<&MailboxLink>,
+    ) -> ApiResult<(BankInfo, MailboxLocation)> {
         let (urls, mut failure) = (locations.iter().map(|it| it.url.as_str()).collect::<Vec<_>>().join(", "), None);
         for location in &locations {
             let known = earlier.filter(|link| request.moved || link.settings.location.url == location.url);
-            let known = known.and_then(Link::bank);
+            let known = known.and_then(MailboxLink::bank);
             match self.mailboxes.look_up(location, &request.environment, request.ci) {
                 Ok(Some(tickets)) => {
                     let mut banks = tickets.iter().map(|ticket| ticket.bank()).chain(known);
-                    let bank = banks.find(|bank| Location::slot_of(bank) == request.bank).ok_or_else(|| {
+                    let bank = banks.find(|bank| MailboxLocation::slot_of(bank) == request.bank).ok_or_else(|| {
                         let remedy = "ask a member to run 'folklore team sync', which repairs it";
                         ApiError::failed(format!(
                             "the mailbox at {} is altered, and does not name the team's bank: {remedy}",
@@ -210,7 +210,7 @@ impl Teams {
         request.remote.as_deref().map(remote::check_shared).transpose().map_err(ApiError::bad_request)?;
         let (user, mut locations) = self.mailboxes.inspect(&request.checkout, slot, &request.environment)?;
         if let Some(url) = request.remote.clone() {
-            locations = vec![Location { url, slot: slot.into(), checkout: Some(request.checkout.clone()) }];
+            locations = vec![MailboxLocation { url, slot: slot.into(), checkout: Some(request.checkout.clone()) }];
         }
         // A linked worktree is removed sooner than its repository, whose settings it shares.
         for location in &mut locations {
@@ -229,7 +229,7 @@ impl Teams {
     fn enter(
         &self,
         bank: &BankInfo,
-        location: Location,
+        location: MailboxLocation,
         tags: Vec<String>,
         name: String,
         request: &TeamRequest,
@@ -244,7 +244,7 @@ impl Teams {
             replaced.map(|link| link.settings.bank.clone()).or_else(|| earlier.as_ref()?.predecessor.clone());
         let mut projects = earlier.map(|earlier| earlier.projects).unwrap_or_default();
         projects.extend((!projects.contains(&tags)).then(|| tags.clone()));
-        let settings = Settings {
+        let settings = JoinedMailbox {
             bank: bank.id.to_string(),
             location,
             projects,
@@ -297,7 +297,7 @@ impl Teams {
     }
 
     /// The mailbox of the named bank, or else those of all visible banks.
-    fn links(&self, bank: Option<&str>) -> ApiResult<Vec<(Arc<Link>, BankInfo)>> {
+    fn links(&self, bank: Option<&str>) -> ApiResult<Vec<(Arc<MailboxLink>, BankInfo)>> {
         let only = self.banks.search_filter(bank)?;
         let mut banks = self.banks.within(only);
         // A caller that named one shard reads the first mailbox.
@@ -306,12 +306,12 @@ impl Teams {
     }
 }
 
-fn sync(link: &Link, environment: &GitEnvironment) {
+fn sync(link: &MailboxLink, environment: &GitEnvironment) {
     link.use_environment(environment);
     link.sync();
 }
 
-fn member_name(request: &TeamRequest, earlier: Option<&Link>, git_user: Option<String>) -> ApiResult<String> {
+fn member_name(request: &TeamRequest, earlier: Option<&MailboxLink>, git_user: Option<String>) -> ApiResult<String> {
     let earlier = earlier.and_then(|link| link.settings.name.clone());
     let name = request.name.clone().or(earlier).or(request.ci.then(|| CI_NAME.into())).or(git_user).unwrap_or_default();
     refuse_secret("member", &name)?;

@@ -15,7 +15,7 @@ use folklore_models::chat::ChatProvider;
 use folklore_node::{
     api::Ask,
     config::{home::Home, induction::InductionOptions, settings::UpOptions},
-    learning::worker::Plan,
+    learning::worker::InductionPlan,
 };
 use folklore_protocol::{Access, BankId, Claim, Keypair, Policy, Record, canonical};
 use folklore_store::storage::{
@@ -179,7 +179,7 @@ async fn a_correction_waits_on_disk_while_the_queue_is_full_of_corrections() {
     let home = dir.path().join("home");
     let fake = Fake::new([]).await;
     fake.plan([], Some(Act::Status(503, None)));
-    let work = Plan::of(&options(&fake).induction).unwrap().work(BankId([1; 32]), Ask::Lessons, Vec::new());
+    let work = InductionPlan::of(&options(&fake).induction).unwrap().work(BankId([1; 32]), Ask::Lessons, Vec::new());
     let correction = |n: usize| canonical::encode(&(&work, None::<u64>, format!("digest:{n}-correction")));
     create_home_with_failed_jobs(&home, (0..MAX_JOBS + RESERVED_JOBS).map(correction).collect());
     let node = Running::start(&home, options(&fake)).await;

@@ -29,7 +29,7 @@ use self::{
 pub use self::{
     queries::{Decided, Rollback},
     revision::{Change, Loss, Maker, Revision, RuleId},
-    status::{Ending, Status},
+    status::{Status, VersionEnd},
 };
 use super::{
     approval::{ApprovalPolicy, Decision},

@@ -11,7 +11,7 @@ use crate::{
     context::Context,
     event::Effect,
     model::{identity::AuthorId, time::Time},
-    peers::{AddressGroup, DialTarget, Ending, Peer, Site, jittered},
+    peers::{AddressGroup, DialTarget, DisconnectCause, Peer, Site, jittered},
 };
 
 /// One probe follows another, so a node nearly always has one in flight when a partition ends.
@@ -97,13 +97,13 @@ fn collect_candidates(cx: &mut Context, views: &[View<'_>], next: &mut NextRevie
             next.no_later_than(due);
             continue;
         }
-        let was_shed = peer.link.ending == Some(Ending::Shed);
+        let was_shed = peer.link.ending == Some(DisconnectCause::Shed);
         let banks = banks_of(views, id);
         let is_cut_off = if banks.is_empty() { !was_shed } else { banks.iter().any(|view| !view.is_reachable(id)) };
         if peer.link.is_cut_off && !is_cut_off {
             // The peer is back, so its failures say nothing about the next dial.
             peer.dialling.forget_failures();
-            peer.link.ending.take_if(|ending| *ending == Ending::Lost);
+            peer.link.ending.take_if(|ending| *ending == DisconnectCause::Lost);
         }
         peer.link.is_cut_off = is_cut_off;
         peer.link.is_standby = true;
@@ -143,7 +143,7 @@ fn is_redialled(cx: &Context, views: &[View<'_>], candidate: &Candidate) -> bool
         banks.iter().any(|view| view.is_small)
     };
     if candidate.is_cut_off {
-        is_in_mesh || (peer.link.ending == Some(Ending::Lost) && candidate.failures < LOST_NEIGHBOUR_DIALS)
+        is_in_mesh || (peer.link.ending == Some(DisconnectCause::Lost) && candidate.failures < LOST_NEIGHBOUR_DIALS)
     } else {
         is_in_mesh && !candidate.was_shed
     }

@@ -11,7 +11,7 @@ use crate::{
     context::Context,
     event::Effect,
     model::{identity::AuthorId, time::Time},
-    peers::{Ending, Peer},
+    peers::{DisconnectCause, Peer},
     wire::{
         capabilities::Capabilities,
         message::{Message, RefusalCode},
@@ -61,7 +61,7 @@ pub(crate) fn receive_request(cx: &mut Context, banks: &[Bank<'_>], id: AuthorId
     if views.iter().all(|view| can_spare(cx, view, &id, ESSENTIAL_NEIGHBOURS))
         && let Some(peer) = cx.peers.get_mut(&id)
     {
-        peer.link.ending = Some(Ending::Shed);
+        peer.link.ending = Some(DisconnectCause::Shed);
         cx.out.emit(Effect::Disconnect { peer: id, reason: "the peer has enough neighbours" });
     }
 }
@@ -70,14 +70,14 @@ pub(crate) fn receive_request(cx: &mut Context, banks: &[Bank<'_>], id: AuthorId
 pub(crate) fn disconnected(cx: &mut Context, id: &AuthorId) {
     let Some(peer) = cx.peers.get_mut(id).filter(|peer| peer.connected && peer.link.ending.is_none()) else { return };
     if peer.link.asked_at.is_some_and(|at| cx.now - at < cx.config.request_timeout_ms) {
-        peer.link.ending = Some(Ending::Shed);
+        peer.link.ending = Some(DisconnectCause::Shed);
         return;
     }
-    peer.link.ending = Some(Ending::Lost);
+    peer.link.ending = Some(DisconnectCause::Lost);
     if !peer.banks.is_empty() {
         // The same failure may have freed slots at the members that were full.
         for (_, other) in cx.peers.iter_mut().filter(|(_, other)| !other.connected && !other.banks.is_empty()) {
-            other.link.ending.take_if(|ending| *ending == Ending::Shed);
+            other.link.ending.take_if(|ending| *ending == DisconnectCause::Shed);
         }
     }
 }

@@ -6,7 +6,7 @@ use super::{MAX_NEIGHBOURS, WANTED_SITES};
 use crate::{
     context::Context,
     model::{bank::BankId, identity::AuthorId},
-    peers::{AddressGroup, Ending, Peer, Site, WANTED_NEIGHBOURS},
+    peers::{AddressGroup, DisconnectCause, Peer, Site, WANTED_NEIGHBOURS},
     presence::Presence,
     wire::capabilities::Capabilities,
 };
@@ -91,7 +91,7 @@ impl<'a> View<'a> {
 
     fn add_connected(&mut self, id: AuthorId, peer: &Peer) {
         self.is_isolated = false;
-        if peer.supports(Capabilities::PRESENCE) && peer.link.ending != Some(Ending::Shed) {
+        if peer.supports(Capabilities::PRESENCE) && peer.link.ending != Some(DisconnectCause::Shed) {
             self.neighbours.0.insert(id, peer.site());
         }
         if peer.link.is_outbound && !peer.named {

@@ -4,7 +4,7 @@ use crate::model::{bank::BankId, time::Time};
 
 /// Why a peer's latest connection ended, or is ending.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Ending {
+pub(crate) enum DisconnectCause {
     /// One end had too many neighbours.
     Shed,
     /// The connection failed, or the peer stopped.
@@ -16,7 +16,7 @@ pub(crate) enum Ending {
 pub(crate) struct Link {
     pub opened: Time,
     pub is_outbound: bool,
-    pub ending: Option<Ending>,
+    pub ending: Option<DisconnectCause>,
     /// When this node last asked the peer to close the connection.
     pub asked_at: Option<Time>,
     pub requests_sent: u32,

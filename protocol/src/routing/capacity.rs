@@ -10,7 +10,7 @@ use crate::{
     membership::introductions,
     model::{identity::AuthorId, time::Time},
     outbox::Timer,
-    peers::{Ending, Peer},
+    peers::{DisconnectCause, Peer},
     wire::{
         capabilities::Capabilities,
         message::{Message, RefusalCode},
@@ -99,7 +99,7 @@ fn disconnect_after_grace(cx: &mut Context, id: AuthorId) {
     let Some(peer) = cx.peers.get_mut(&id) else { return };
     let grace_ms = if peer.reads_in_flight > 0 { cx.config.request_timeout_ms } else { GRACE_MS };
     if peer.link.asked_at.is_some_and(|at| cx.now - at >= grace_ms) {
-        peer.link.ending = Some(Ending::Shed);
+        peer.link.ending = Some(DisconnectCause::Shed);
         cx.out.emit(Effect::Disconnect { peer: id, reason: "no room for another query-only member" });
     }
 }

@@ -12,7 +12,7 @@ use crate::{
     context::Context,
     event::Effect,
     model::{bank::BankId, identity::AuthorId, time::Time},
-    peers::{DialState, Ending, Peer},
+    peers::{DialState, DisconnectCause, Peer},
 };
 
 /// The released holders that are dialled after a restart.
@@ -80,7 +80,7 @@ fn release(cx: &mut Context, subscriptions: &mut Subscriptions, id: AuthorId) {
     peer.named = false;
     peer.dialling = DialState::default();
     peer.link.is_released = true;
-    peer.link.ending = Some(Ending::Shed);
+    peer.link.ending = Some(DisconnectCause::Shed);
     if peer.connected {
         cx.out.emit(Effect::Disconnect { peer: id, reason: "enough holders are connected" });
     }

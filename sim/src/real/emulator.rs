@@ -38,7 +38,7 @@ const QUEUE_AGAIN_MS: u64 = 5;
 
 /// Where a node is.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Place {
+pub(super) struct NodeLocation {
     /// Its process, from when it is started.
     pub(super) pid: Option<u32>,
     /// Where it listens, once it does.
@@ -48,7 +48,7 @@ pub(super) struct Place {
 #[derive(Debug)]
 struct State {
     links: Links,
-    nodes: Vec<Place>,
+    nodes: Vec<NodeLocation>,
     over: bool,
 }
 
@@ -82,7 +82,7 @@ impl Emulator {
         let emulator = Arc::new(Self {
             began: Instant::now(),
             seed,
-            state: Mutex::new(State { links, nodes: vec![Place::default(); nodes], over: false }),
+            state: Mutex::new(State { links, nodes: vec![NodeLocation::default(); nodes], over: false }),
             changed: Condvar::new(),
             addresses,
             bytes: AtomicU64::new(0),
@@ -107,7 +107,7 @@ impl Emulator {
     }
 
     /// Where a node is from now on.
-    pub(super) fn leads_to(&self, node: usize, place: Place) {
+    pub(super) fn leads_to(&self, node: usize, place: NodeLocation) {
         if let Some(entry) = self.state().nodes.get_mut(node) {
             *entry = place;
         }
@@ -334,8 +334,8 @@ mod tests {
     fn relayed(link: Link) -> (Arc<Emulator>, TcpListener) {
         let emulator = Emulator::open(Links::new(link), 2, 1).unwrap();
         let listener = TcpListener::bind(("127.0.0.1", 0)).unwrap();
-        emulator.leads_to(1, Place { pid: None, listens: listener.local_addr().ok() });
-        emulator.leads_to(0, Place { pid: Some(std::process::id()), listens: None });
+        emulator.leads_to(1, NodeLocation { pid: None, listens: listener.local_addr().ok() });
+        emulator.leads_to(0, NodeLocation { pid: Some(std::process::id()), listens: None });
         (emulator, listener)
     }
 

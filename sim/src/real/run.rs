@@ -23,7 +23,7 @@ use serde_json::{Value, json};
 use super::{
     LOOK_EVERY, RealError,
     client::Client,
-    emulator::{Emulator, Place},
+    emulator::{Emulator, NodeLocation},
     process::Process,
     tape::{self, Key, Seen},
 };
@@ -50,7 +50,7 @@ const LOOKS_AFTER_CHANGE: u32 = 10;
 
 /// How a run ended.
 #[derive(Debug)]
-pub(super) struct Ending {
+pub(super) struct RealRunEnd {
     pub(super) bytes: u64,
     pub(super) taught: u64,
     pub(super) delivered: u64,
@@ -117,7 +117,7 @@ impl Shared {
         let failed = |why: String| RealError::Daemon { node, why };
         let process = self.nodes.get(node).ok_or_else(|| failed("there is no such node".into()))?;
         let args = self.args.get(node).map_or(&[][..], Vec::as_slice);
-        let mut place = Place::default();
+        let mut place = NodeLocation::default();
         let listens: SocketAddr = process
             .up(args, |pid| {
                 place.pid = Some(pid);
@@ -133,7 +133,7 @@ impl Shared {
         if let Some(process) = self.nodes.get(node) {
             process.kill();
         }
-        self.emulator.leads_to(node, Place::default());
+        self.emulator.leads_to(node, NodeLocation::default());
     }
 
     fn set_up(&self, node: usize, up: bool) {
@@ -172,7 +172,7 @@ pub(super) fn run(
     stop: &AtomicBool,
     on_second: &mut dyn FnMut(u64),
     observer: &mut dyn Observer,
-) -> Result<Ending, RealError> {
+) -> Result<RealRunEnd, RealError> {
     let mut families = match &scenario.workload.tasks {
         Some(path) => Families::load(path)?,
         None => Families::builtin()?,
@@ -255,7 +255,7 @@ pub(super) fn run(
         std::mem::take(&mut *shared.seen.lock()).into_iter().filter(|(at, _)| *at <= end_ms).collect();
     let violations = violations(scenario, &shared.board.lock(), converged, &seen);
     let counts = tape::play(seen, observer);
-    Ok(Ending { bytes, taught: counts.taught, delivered: counts.delivered, violations })
+    Ok(RealRunEnd { bytes, taught: counts.taught, delivered: counts.delivered, violations })
 }
 
 /// A run whose cuts kept nothing from passing says nothing about them.

@@ -14,7 +14,7 @@ use toml::de::{DeTable, DeValue};
 
 use super::{
     ScenarioError,
-    place::{Place, line_at},
+    place::{ScenarioPosition, line_at},
     schema::File,
 };
 
@@ -26,7 +26,7 @@ pub(super) fn parse(text: &str) -> Result<DeValue<'_>, ScenarioError> {
     Ok(DeValue::Table(root.into_inner()))
 }
 
-pub(super) fn deserialize(document: &DeValue<'_>, root: &Place<'_>) -> Result<File, ScenarioError> {
+pub(super) fn deserialize(document: &DeValue<'_>, root: &ScenarioPosition<'_>) -> Result<File, ScenarioError> {
     serde_path_to_error::deserialize(Input(document)).map_err(|error| {
         let place = error.path().iter().fold(root.clone(), |place, segment| match segment {
             Segment::Map { key } => place.key(key),

@@ -6,11 +6,11 @@ use toml::Value;
 
 use super::{
     Site,
-    place::{Place, Result},
+    place::{Result, ScenarioPosition},
 };
 
 /// The nodes of a selector or a list of selectors: ascending, each once, at least one.
-pub(super) fn read(value: &Value, place: &Place<'_>, sites: &[Site]) -> Result<Vec<usize>> {
+pub(super) fn read(value: &Value, place: &ScenarioPosition<'_>, sites: &[Site]) -> Result<Vec<usize>> {
     let selectors = match value {
         Value::Array(items) => items.as_slice(),
         single => std::slice::from_ref(single),
@@ -23,7 +23,7 @@ pub(super) fn read(value: &Value, place: &Place<'_>, sites: &[Site]) -> Result<V
     Ok(nodes)
 }
 
-pub(super) fn read_one(value: &Value, place: &Place<'_>, sites: &[Site]) -> Result<usize> {
+pub(super) fn read_one(value: &Value, place: &ScenarioPosition<'_>, sites: &[Site]) -> Result<usize> {
     match read(value, place, sites)?[..] {
         [node] => Ok(node),
         _ => Err(place.must_be("one node, such as \"a/0\"")),
@@ -31,7 +31,7 @@ pub(super) fn read_one(value: &Value, place: &Place<'_>, sites: &[Site]) -> Resu
 }
 
 /// At least two disjoint sets of nodes.
-pub(super) fn read_groups(values: &[Value], place: &Place<'_>, sites: &[Site]) -> Result<Vec<Vec<usize>>> {
+pub(super) fn read_groups(values: &[Value], place: &ScenarioPosition<'_>, sites: &[Site]) -> Result<Vec<Vec<usize>>> {
     let groups = place.each(values, |group, place| read(group, place, sites))?;
     place.require(groups.len() >= 2, r#"at least two groups, such as ["a", "b"] or [["a", "b/0"], ["b/1-4"]]"#)?;
     let mut nodes = groups.concat();
@@ -43,7 +43,7 @@ pub(super) fn read_groups(values: &[Value], place: &Place<'_>, sites: &[Site]) -
     Ok(groups)
 }
 
-fn select(selector: &Value, place: &Place<'_>, sites: &[Site]) -> Result<Range<usize>> {
+fn select(selector: &Value, place: &ScenarioPosition<'_>, sites: &[Site]) -> Result<Range<usize>> {
     let text = selector.as_str().ok_or_else(|| place.must_be("a quoted string"))?;
     if text == "*" {
         return Ok(0..count(sites));

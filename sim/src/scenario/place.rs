@@ -9,7 +9,7 @@ use super::{ScenarioError, schema::ARRAYS_OF_TABLES};
 pub(super) type Result<T = ()> = std::result::Result<T, ScenarioError>;
 
 #[derive(Clone)]
-pub(super) struct Place<'a> {
+pub(super) struct ScenarioPosition<'a> {
     text: &'a str,
     offset: usize,
     value: &'a DeValue<'a>,
@@ -17,7 +17,7 @@ pub(super) struct Place<'a> {
     path: Vec<&'a str>,
 }
 
-impl<'a> Place<'a> {
+impl<'a> ScenarioPosition<'a> {
     pub fn root(text: &'a str, document: &'a DeValue<'a>) -> Self {
         Self { text, offset: 0, value: document, path: Vec::new() }
     }

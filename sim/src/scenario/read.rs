@@ -13,7 +13,7 @@ use super::{
     SiteBehaviour, Tactic, TrialSetup, Workload,
     defaults::{self, COLLUSION, MAILBOX, MEASURE, RULES, SITE, TRIALS, WORKLOAD},
     nodes,
-    place::{Place, Result},
+    place::{Result, ScenarioPosition},
     schema, units,
     values::{self, Duration},
 };
@@ -28,7 +28,7 @@ const MAX_NAME_BYTES: usize = 40;
 const MAX_LISTED: usize = MAX_POLICY_KEYS / 3;
 const BEFORE_THE_END: &str = "a time before the end of the run";
 
-pub(super) fn scenario(name: &str, file: schema::File, root: &Place<'_>) -> Result<Scenario> {
+pub(super) fn scenario(name: &str, file: schema::File, root: &ScenarioPosition<'_>) -> Result<Scenario> {
     let run_table = file.run.ok_or_else(|| root.table_error("needs a table [run] with a `duration`"))?;
     if file.site.is_empty() {
         return Err(root.table_error("needs at least one [[site]]"));
@@ -67,7 +67,7 @@ pub(super) fn scenario(name: &str, file: schema::File, root: &Place<'_>) -> Resu
     Ok(Scenario { options, ..scenario })
 }
 
-fn sites(tables: Vec<schema::Site>, place: &Place<'_>) -> Result<Vec<Site>> {
+fn sites(tables: Vec<schema::Site>, place: &ScenarioPosition<'_>) -> Result<Vec<Site>> {
     let plain = format!("letters, digits, '-', '_' and '.', at most {MAX_NAME_BYTES} bytes");
     let mut names = BTreeSet::new();
     let mut total_nodes = 0;
@@ -90,7 +90,7 @@ fn sites(tables: Vec<schema::Site>, place: &Place<'_>) -> Result<Vec<Site>> {
     })
 }
 
-fn site_behaviours(tables: &[schema::Site], place: &Place<'_>) -> Result<BTreeMap<String, SiteBehaviour>> {
+fn site_behaviours(tables: &[schema::Site], place: &ScenarioPosition<'_>) -> Result<BTreeMap<String, SiteBehaviour>> {
     let all = place.each(tables, |table, place| {
         let mix: BTreeMap<_, _> = table.mix.iter().flatten().map(|(name, share)| (name.clone(), share.0)).collect();
         let total_ppm: u64 = mix.values().copied().map(u64::from).sum();
@@ -104,15 +104,15 @@ fn is_plain(name: &str) -> bool {
     (1..=MAX_NAME_BYTES).contains(&name.len()) && name.chars().all(|c| c.is_alphanumeric() || "-_.".contains(c))
 }
 
-fn site_index(name: &Value, place: &Place<'_>, sites: &[Site]) -> Result<usize> {
+fn site_index(name: &Value, place: &ScenarioPosition<'_>, sites: &[Site]) -> Result<usize> {
     place.one_of(name, sites.iter().map(|site| site.name.as_str()).zip(0..))
 }
 
-fn arm(name: &Value, place: &Place<'_>, arms: &[Arm]) -> Result<Arm> {
+fn arm(name: &Value, place: &ScenarioPosition<'_>, arms: &[Arm]) -> Result<Arm> {
     place.one_of(name, arms.iter().map(|arm| (arm.name(), *arm)))
 }
 
-fn run(table: schema::Run, place: &Place<'_>, sites: &[Site]) -> Result<Run> {
+fn run(table: schema::Run, place: &ScenarioPosition<'_>, sites: &[Site]) -> Result<Run> {
     let mut arms = match &table.arms {
         Some(names) => place.key("arms").each(names, |name, place| arm(name, place, &Arm::ALL))?,
         None => Arm::ALL.to_vec(),
@@ -131,7 +131,7 @@ fn run(table: schema::Run, place: &Place<'_>, sites: &[Site]) -> Result<Run> {
     })
 }
 
-fn plant(table: schema::Plant, place: &Place<'_>, sites: &[Site]) -> Result<Plant> {
+fn plant(table: schema::Plant, place: &ScenarioPosition<'_>, sites: &[Site]) -> Result<Plant> {
     let mut plant = place.key("bug").one_of(&table.bug, Plant::KINDS.map(|bug| (bug.name(), bug)))?;
     match &mut plant {
         Plant::DropReplies(one_in) => {
@@ -148,7 +148,7 @@ fn plant(table: schema::Plant, place: &Place<'_>, sites: &[Site]) -> Result<Plan
     Ok(plant)
 }
 
-fn links(table: schema::Links, place: &Place<'_>, sites: &[Site]) -> Result<LinkRules> {
+fn links(table: schema::Links, place: &ScenarioPosition<'_>, sites: &[Site]) -> Result<LinkRules> {
     let within = link(table.within, defaults::WITHIN);
     let between = link(table.between, defaults::BETWEEN);
     let mut used = BTreeSet::new();
@@ -183,7 +183,7 @@ fn link(table: schema::Link, base: LinkSpec) -> LinkSpec {
     }
 }
 
-fn workload(table: schema::Workload, place: &Place<'_>, run: &Run) -> Result<Workload> {
+fn workload(table: schema::Workload, place: &ScenarioPosition<'_>, run: &Run) -> Result<Workload> {
     let start_ms = table.start.map_or(WORKLOAD.start_ms, |it| it.0);
     place.key("start").require(start_ms < run.duration_ms, BEFORE_THE_END)?;
     Ok(Workload {
@@ -199,7 +199,7 @@ fn workload(table: schema::Workload, place: &Place<'_>, run: &Run) -> Result<Wor
     })
 }
 
-fn agents(table: schema::Agents, place: &Place<'_>, run: &Run) -> Result<Behaviour> {
+fn agents(table: schema::Agents, place: &ScenarioPosition<'_>, run: &Run) -> Result<Behaviour> {
     let base = Behaviour::default();
     let feedback_delay_ms = table.feedback_delay.map_or(base.feedback_delay_ms, |it| it.0);
     let expected = format!("shorter than the run's `duration`, which is {}", units::duration_text(run.duration_ms));
@@ -214,7 +214,7 @@ fn agents(table: schema::Agents, place: &Place<'_>, run: &Run) -> Result<Behavio
     })
 }
 
-fn bank(table: schema::Bank, place: &Place<'_>, sites: &[Site]) -> Result<BankSetup> {
+fn bank(table: schema::Bank, place: &ScenarioPosition<'_>, sites: &[Site]) -> Result<BankSetup> {
     let base = BankSetup::default();
     Ok(BankSetup {
         public: table.public.unwrap_or(base.public),
@@ -226,7 +226,7 @@ fn bank(table: schema::Bank, place: &Place<'_>, sites: &[Site]) -> Result<BankSe
     })
 }
 
-fn policy(table: schema::Policy, place: &Place<'_>, scenario: &Scenario) -> Result<PolicyChange> {
+fn policy(table: schema::Policy, place: &ScenarioPosition<'_>, scenario: &Scenario) -> Result<PolicyChange> {
     let at_ms = table.at.0;
     place.key("at").require(at_ms < scenario.run.duration_ms, BEFORE_THE_END)?;
     let action = place.key("action").one_of(&table.action, Action::NAMES)?;
@@ -246,7 +246,7 @@ fn policy(table: schema::Policy, place: &Place<'_>, scenario: &Scenario) -> Resu
     Ok(PolicyChange { at_ms, action, nodes })
 }
 
-fn collusion(table: schema::Collusion, place: &Place<'_>) -> Result<Collusion> {
+fn collusion(table: schema::Collusion, place: &ScenarioPosition<'_>) -> Result<Collusion> {
     let tactic = table.tactic.map_or(Ok(COLLUSION.tactic), |name| place.key("tactic").one_of(&name, Tactic::NAMES))?;
     let keys = table.keys.map_or(COLLUSION.keys, |it| it.0);
     let votes = table.votes.map_or(Ok(COLLUSION.votes), |votes| values::integer(&votes, 1, keys as i64));
@@ -254,7 +254,7 @@ fn collusion(table: schema::Collusion, place: &Place<'_>) -> Result<Collusion> {
     Ok(Collusion { keys, votes, tactic })
 }
 
-fn mailbox(table: schema::Mailbox, place: &Place<'_>, scenario: &Scenario) -> Result<MailboxSetup> {
+fn mailbox(table: schema::Mailbox, place: &ScenarioPosition<'_>, scenario: &Scenario) -> Result<MailboxSetup> {
     let host = nodes::read_one(&table.host, &place.key("host"), &scenario.sites)?;
     place.key("host").require(host != 0, "a node other than the first, which owns the bank")?;
     place.key("host").require(!scenario.hostile()[host], "a node that no fault makes hostile")?;
@@ -267,7 +267,7 @@ fn mailbox(table: schema::Mailbox, place: &Place<'_>, scenario: &Scenario) -> Re
     })
 }
 
-fn shift(table: schema::Shift, place: &Place<'_>, sites: &[Site]) -> Result<Shift> {
+fn shift(table: schema::Shift, place: &ScenarioPosition<'_>, sites: &[Site]) -> Result<Shift> {
     let nodes = nodes::read(&table.nodes, &place.key("nodes"), sites)?;
     let every_ms = table.every.map_or(defaults::SHIFT_EVERY_MS, |it| it.0);
     let for_ms = table.r#for.0;
@@ -276,7 +276,7 @@ fn shift(table: schema::Shift, place: &Place<'_>, sites: &[Site]) -> Result<Shif
     Ok(Shift { nodes, at_ms: table.at.0, for_ms, every_ms })
 }
 
-fn contacts(table: schema::Contacts, place: &Place<'_>, scenario: &Scenario) -> Result<ContactSetup> {
+fn contacts(table: schema::Contacts, place: &ScenarioPosition<'_>, scenario: &Scenario) -> Result<ContactSetup> {
     if scenario.faults.iter().any(|fault| matches!(fault.kind, FaultKind::Sybil { .. })) {
         return Err(place.table_error("has no contacts for the extra nodes of a sybil fault; use [collusion] keys"));
     }
@@ -287,7 +287,7 @@ fn contacts(table: schema::Contacts, place: &Place<'_>, scenario: &Scenario) -> 
     })
 }
 
-fn trials(table: schema::Trials, place: &Place<'_>, sites: &[Site]) -> Result<TrialSetup> {
+fn trials(table: schema::Trials, place: &ScenarioPosition<'_>, sites: &[Site]) -> Result<TrialSetup> {
     Ok(TrialSetup {
         effect_milli: table.effect.map_or(TRIALS.effect_milli, |it| (it.0 * 1_000.0).round() as u32),
         change_at_ms: table.change_at.map(|it| it.0),
@@ -296,7 +296,7 @@ fn trials(table: schema::Trials, place: &Place<'_>, sites: &[Site]) -> Result<Tr
     })
 }
 
-fn measure(table: schema::Measure, place: &Place<'_>, run: &Run) -> Result<Measure> {
+fn measure(table: schema::Measure, place: &ScenarioPosition<'_>, run: &Run) -> Result<Measure> {
     let expected = r#"a start and end time within the run, such as ["2h", "10h"]"#;
     let during = match table.during.as_deref() {
         None => None,
@@ -311,7 +311,13 @@ fn measure(table: schema::Measure, place: &Place<'_>, run: &Run) -> Result<Measu
     })
 }
 
-fn expect(table: schema::Expect, place: &Place<'_>, run: &Run, sites: &[Site], has_contacts: bool) -> Result<Expect> {
+fn expect(
+    table: schema::Expect,
+    place: &ScenarioPosition<'_>,
+    run: &Run,
+    sites: &[Site],
+    has_contacts: bool,
+) -> Result<Expect> {
     Ok(Expect {
         convergence: table.convergence.unwrap_or(defaults::expects_convergence(has_contacts)),
         converge_within_ms: table.converge_within.map(|it| it.0),
@@ -319,7 +325,7 @@ fn expect(table: schema::Expect, place: &Place<'_>, run: &Run, sites: &[Site], h
     })
 }
 
-fn bound(table: schema::Bound, place: &Place<'_>, run: &Run, sites: &[Site]) -> Result<Bound> {
+fn bound(table: schema::Bound, place: &ScenarioPosition<'_>, run: &Run, sites: &[Site]) -> Result<Bound> {
     if table.at_least.is_none() && table.at_most.is_none() {
         return Err(place.table_error("needs `at_least` or `at_most`"));
     }

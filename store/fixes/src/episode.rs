@@ -29,7 +29,7 @@ const UNRESOLVED_STEPS: usize = 4;
 /// How an episode ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Ending {
+pub enum EpisodeEnd {
     /// A changed call or a set-up command soon got past the error.
     QuickFix,
     /// An edit, other values in the call, or a longer search got past it.
@@ -74,7 +74,7 @@ pub struct Episode {
     /// Why the step failed.
     pub cause: Cause,
     /// How the episode ended.
-    pub ending: Ending,
+    pub ending: EpisodeEnd,
     /// The index of the last step that failed in this way.
     pub failed_step: usize,
     /// The indexes of the steps after it that ran or edited something, and of the last step.
@@ -188,7 +188,7 @@ impl EpisodeTracker {
             if age == 0 || age == UNRESOLVED_STEPS || last.action == Action::Message {
                 let causes = failed.open.iter().filter(|cause| failed.stands_alone(cause));
                 let causes = causes.filter(|cause| Dismissal::of_kind(cause.kind).is_none());
-                found.extend(causes.map(|cause| self.episode(at, cause, Ending::Unknown, last)));
+                found.extend(causes.map(|cause| self.episode(at, cause, EpisodeEnd::Unknown, last)));
             }
             if age > 0 && failed.action == Action::Message {
                 break;
@@ -198,14 +198,14 @@ impl EpisodeTracker {
     }
 
     /// How `current` ends the failure with `cause` at position `at` of the recent steps. `None` while it stays open.
-    fn ending(&self, at: usize, cause: &Cause, current: &Tracked) -> Option<Result<Ending, Dismissal>> {
+    fn ending(&self, at: usize, cause: &Cause, current: &Tracked) -> Option<Result<EpisodeEnd, Dismissal>> {
         let failed = &self.recent[at].action;
         let between = || self.recent.iter().skip(at + 1);
         if current.open.iter().any(|again| again.id() == cause.id()) {
             let is_baseline = !stashes(failed) && between().chain([current]).any(|step| stashes(&step.action));
             let is_restored = between().any(|step| restores(&step.action));
             let was_broken = is_baseline && !is_restored && cause.kind != CauseKind::Slip;
-            return Some(if was_broken { Ok(Ending::AlreadyBroken) } else { Err(Dismissal::Repeated) });
+            return Some(if was_broken { Ok(EpisodeEnd::AlreadyBroken) } else { Err(Dismissal::Repeated) });
         }
         if !current.succeeded {
             return None;
@@ -224,15 +224,15 @@ impl EpisodeTracker {
         Some(match cause.kind {
             CauseKind::Code if edited => Err(Dismissal::OwnBug),
             _ if difference == Difference::Respelled => Err(Dismissal::Slip),
-            CauseKind::LintRule if edited => Ok(Ending::Fix),
-            _ if changed && is_quick => Ok(Ending::QuickFix),
-            _ if changed || edited || difference == Difference::OtherValues => Ok(Ending::Fix),
-            _ if done().any(|step| may_cure(&step.action, failed, cause)) => Ok(Ending::Fix),
+            CauseKind::LintRule if edited => Ok(EpisodeEnd::Fix),
+            _ if changed && is_quick => Ok(EpisodeEnd::QuickFix),
+            _ if changed || edited || difference == Difference::OtherValues => Ok(EpisodeEnd::Fix),
+            _ if done().any(|step| may_cure(&step.action, failed, cause)) => Ok(EpisodeEnd::Fix),
             _ => Err(Dismissal::BareRetry),
         })
     }
 
-    fn episode(&self, at: usize, cause: &Cause, ending: Ending, last: &Tracked) -> Episode {
+    fn episode(&self, at: usize, cause: &Cause, ending: EpisodeEnd, last: &Tracked) -> Episode {
         let failed = &self.recent[at];
         let command = failed_command(failed.action.commands(), &cause.line);
         let is_change = |action: &Action| changes_something(action) || may_cure(action, &failed.action, cause);

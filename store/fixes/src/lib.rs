@@ -73,7 +73,7 @@ pub use cause::{Cause, CauseKind, GeneralCause, causes_in};
 pub use conflict::{Demands, contradicts};
 pub use correction::corrections;
 pub use dependency::dependencies;
-pub use episode::{Dismissal, EPISODE_STEPS, Ending, Episode, EpisodeTracker, Progress, episodes};
+pub use episode::{Dismissal, EPISODE_STEPS, Episode, EpisodeEnd, EpisodeTracker, Progress, episodes};
 pub use outcome::{failure, is_mistaken_error};
 pub use recovery::recoveries;
 pub use refusal::{is_refused_call, is_rejected_call};

@@ -1,7 +1,7 @@
 //! Invented runs in the wording of real tools, with the episodes and causes that each must or must not give.
 
 use folklore_fixes::{
-    Analysis, CauseKind, Ending, EpisodeTracker, ErrorSignature, causes, causes_in, contradicts, dependencies,
+    Analysis, CauseKind, EpisodeEnd, EpisodeTracker, ErrorSignature, causes, causes_in, contradicts, dependencies,
     episodes, failure, lookup_tags, step::Step,
 };
 use proptest::prelude::*;
@@ -9,7 +9,7 @@ use proptest::prelude::*;
 const EDIT: (&str, &str) = (r#"Edit {"file_path":"src/kiln.go","old_string":"a","new_string":"b"}"#, "updated");
 
 /// An output that starts with `!` is that of a failure.
-fn endings(steps: &[(&str, &str)]) -> Vec<(Ending, String)> {
+fn endings(steps: &[(&str, &str)]) -> Vec<(EpisodeEnd, String)> {
     let status =
         |output: &str| output.replacen('!', "<returncode>1</returncode>\n", usize::from(output.starts_with('!')));
     let outputs: Vec<String> = steps.iter().map(|(_, output)| status(output)).collect();
@@ -38,7 +38,7 @@ fn a_changed_call_ends_an_episode_in_any_language_and_behind_a_pipe() {
         ),
     ] {
         let found = endings(&[(failed, output), ("cat README.md", "# Kiln"), (fixed, "done")]);
-        assert!(matches!(found[..], [(Ending::QuickFix, _)]), "{failed}: {found:?}");
+        assert!(matches!(found[..], [(EpisodeEnd::QuickFix, _)]), "{failed}: {found:?}");
     }
 }
 
@@ -116,7 +116,7 @@ fn a_status_or_the_filter_that_showed_the_error_ends_an_episode() {
         "set -o pipefail; kiln fire --latch | tail -1",
         "set -eu\nkiln fire --latch\necho done",
     ] {
-        assert!(matches!(endings(&[failed, (retry, "hot")])[..], [(Ending::QuickFix, _)]), "{retry}");
+        assert!(matches!(endings(&[failed, (retry, "hot")])[..], [(EpisodeEnd::QuickFix, _)]), "{retry}");
     }
     // Errors are not read in the output of a script that shows a file, which does not make them go away.
     assert_eq!(endings(&[failed, ("cat kiln.toml; kiln fire --latch 2>&1 | tail -20", UNLATCHED)]), []);
@@ -125,8 +125,8 @@ fn a_status_or_the_filter_that_showed_the_error_ends_an_episode() {
 #[test]
 fn other_values_in_a_call_are_no_quick_fix() {
     let failed = ("kiln query 'heat > hot'", "!error: the query has no upper bound");
-    assert!(matches!(endings(&[failed, ("kiln query --bound 9 'heat > hot'", "3")])[..], [(Ending::QuickFix, _)]));
-    assert!(matches!(endings(&[failed, ("kiln query 'heat < 900'", "3")])[..], [(Ending::Fix, _)]));
+    assert!(matches!(endings(&[failed, ("kiln query --bound 9 'heat > hot'", "3")])[..], [(EpisodeEnd::QuickFix, _)]));
+    assert!(matches!(endings(&[failed, ("kiln query 'heat < 900'", "3")])[..], [(EpisodeEnd::Fix, _)]));
 }
 
 #[test]
@@ -154,14 +154,14 @@ fn a_wrappers_summary_is_not_the_cause() {
     let output = "!The client under web/sdk is out of date.\npre-commit hook failed (code 1)";
     let found =
         endings(&[("git commit -m 'Add a field'", output), ("yarn sdk:build", ""), ("git commit -m 'Add it'", "")]);
-    assert_eq!(found, [(Ending::QuickFix, "The client under … is out of date.".into())]);
+    assert_eq!(found, [(EpisodeEnd::QuickFix, "The client under … is out of date.".into())]);
 }
 
 #[test]
 fn an_error_that_survives_a_stash_was_already_there() {
     let output = "FAIL test/map.test.js\n  Error: Cannot find module 'tile-fixtures'";
     let found = endings(&[("npm test | tail", output), ("git stash && npm test | tail; git stash pop", output)]);
-    assert!(matches!(found[..], [(Ending::AlreadyBroken, _)]), "{found:?}");
+    assert!(matches!(found[..], [(EpisodeEnd::AlreadyBroken, _)]), "{found:?}");
     assert_eq!(endings(&[("npm test | tail", output), EDIT, ("npm test | tail", output)]), []);
 }
 
@@ -375,7 +375,7 @@ fn windows_commands_end_episodes() {
         ("kiln fire", unset, "set KILN_MODE=test && kiln fire"),
     ] {
         let found = endings(&[(failed, &format!("!{output}")), ("dir 2>nul", "kiln"), (fixed, "done")]);
-        assert!(matches!(found[..], [(Ending::QuickFix, _)]), "{fixed}: {found:?}");
+        assert!(matches!(found[..], [(EpisodeEnd::QuickFix, _)]), "{fixed}: {found:?}");
     }
     for (failed, output, fixed) in [
         (

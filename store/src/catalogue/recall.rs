@@ -29,7 +29,7 @@ use crate::{
     search::{
         embed::Embedder,
         recall::{
-            CandidateCache, EmptyReason, ExternalVectors, Keys, QueryReading, Ranked, Scored, Source, TASK_KINDS,
+            CandidateCache, EmptyReason, ExternalVectors, HitSource, Keys, QueryReading, Ranked, Scored, TASK_KINDS,
             is_gated,
         },
     },
@@ -380,7 +380,7 @@ fn hits_for_task(search: &Search<'_>, ranked: &Ranked) -> Vec<Hit> {
 fn known_hits(search: &Search<'_>, ranked: &Ranked) -> Vec<Hit> {
     let eligible = LazyCell::new(|| search.inner.eligible(search.options, &search.excluded_tasks));
     let slots = search.query.answers.iter().filter_map(|id| search.inner.slot(id)).filter(|it| eligible.contains(*it));
-    let hits = slots.filter_map(|slot| rescored(search, ranked, Source::Slot(slot), 1.0));
+    let hits = slots.filter_map(|slot| rescored(search, ranked, HitSource::Slot(slot), 1.0));
     hits.filter(|hit| hit.state != State::Disputed).collect()
 }
 
@@ -393,13 +393,13 @@ fn hits_by_names(search: &Search<'_>, ranked: &Ranked) -> Vec<Hit> {
     let Some(failure) = query.failure() else { return Vec::new() };
     let eligible = inner.without_recoveries(inner.eligible(options, &search.excluded_tasks));
     let nearest = |text| inner.ranker.nearest_by_rare_words(text, NAME_CANDIDATES, Some(&eligible));
-    let mut sources: BTreeSet<Source> = failure.probes().flat_map(nearest).map(Source::Slot).collect();
+    let mut sources: BTreeSet<HitSource> = failure.probes().flat_map(nearest).map(HitSource::Slot).collect();
     let is_admitted = |lesson: &Lesson| !is_recovery(lesson) && search.admits_remote(lesson, options);
     let offers = remote.offers.iter().enumerate().filter(|(_, offer)| is_admitted(&offer.lesson));
-    sources.extend(offers.map(|(at, _)| Source::External(at)));
+    sources.extend(offers.map(|(at, _)| HitSource::External(at)));
     let bank = failure.frequencies(inner.ranker.words(), remote.statistics.iter().map(|it| it.documents).sum());
     let threshold = if query.is_strict { STRICT_THRESHOLD } else { THRESHOLD };
-    let hit = |source: Source| {
+    let hit = |source: HitSource| {
         // Evidence of `THRESHOLD` scores 0.5, like a moderately similar lesson.
         let score = |evidence: f32| (evidence >= threshold).then(|| evidence / (evidence + THRESHOLD));
         let lesson = search.lesson(source)?;
@@ -412,7 +412,7 @@ fn hits_by_names(search: &Search<'_>, ranked: &Ranked) -> Vec<Hit> {
 }
 
 /// The hit for a lesson that was not found by similarity, with `score` in place of its similarity.
-fn rescored(search: &Search<'_>, ranked: &Ranked, source: Source, score: f32) -> Option<Hit> {
+fn rescored(search: &Search<'_>, ranked: &Ranked, source: HitSource, score: f32) -> Option<Hit> {
     let is_clean = source.slot().is_none_or(|slot| matching_rule(search.index, search.inner, slot).is_none());
     if !is_clean {
         return None;

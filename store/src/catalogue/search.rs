@@ -23,12 +23,14 @@ use super::{
     term_corpus::{Group, TermCorpora},
     tool_match::for_tool_error,
 };
-use crate::sameness::is_same_text;
-use crate::search::{
-    index::{dense::SlotSet, lexical::Statistics},
-    recall::{
-        CandidateCache, EmptyReason, External, ExternalVectors, Keys, Lookups, RankOptions, Ranked, Scored, Source,
-        TASK_KINDS, Versions, beside, gate_decided, is_gated,
+use crate::{
+    sameness::is_same_text,
+    search::{
+        index::{dense::SlotSet, lexical::Statistics},
+        recall::{
+            CandidateCache, EmptyReason, External, ExternalVectors, HitSource, Keys, Lookups, RankOptions, Ranked,
+            Scored, TASK_KINDS, Versions, beside, gate_decided, is_gated,
+        },
     },
 };
 
@@ -48,7 +50,7 @@ const PRELOAD_THREADS: usize = 4;
 /// The lessons that peers returned and that are not stored here.
 #[derive(Default)]
 pub(super) struct RemoteLessons<'a> {
-    /// [`Source::External`] indexes this list.
+    /// [`HitSource::External`] indexes this list.
     pub offers: Vec<&'a Offered>,
     /// The indexed text of each.
     pub texts: Vec<String>,
@@ -140,7 +142,7 @@ impl Search<'_> {
     }
 
     /// The lessons with the title and task of `source`, and its rivals. Reads no lesson but that one.
-    fn all_versions(&self, source: Source) -> Vec<Source> {
+    fn all_versions(&self, source: HitSource) -> Vec<HitSource> {
         let Some(lesson) = self.lesson(source) else { return Vec::new() };
         let inner = self.inner;
         let topic = Key::topic(&lesson);
@@ -150,7 +152,7 @@ impl Search<'_> {
             slots.extend(state.trust.history.rivals(&lesson.id(), is_current).iter().filter_map(|id| inner.slot(id)));
         }
         let remote = self.remote.offers.iter().enumerate().filter(|(_, offer)| Key::topic(&offer.lesson) == topic);
-        slots.into_iter().map(Source::Slot).chain(remote.map(|(at, _)| Source::External(at))).collect()
+        slots.into_iter().map(HitSource::Slot).chain(remote.map(|(at, _)| HitSource::External(at))).collect()
     }
 
     /// Ranks with the term statistics of the lessons of the kinds in `group`.
@@ -197,7 +199,7 @@ impl Search<'_> {
     }
 
     /// Scores one lesson on the scale of a ranking whose best BM25 was `best_bm25`.
-    pub fn score(&self, source: Source, best_bm25: f32) -> Option<Scored> {
+    pub fn score(&self, source: HitSource, best_bm25: f32) -> Option<Scored> {
         let filter: SlotSet = source.slot().into_iter().collect();
         let options = RankOptions {
             min_score: Some(0.0),
@@ -349,8 +351,8 @@ impl Search<'_> {
 
     pub fn hit(&self, scored: &Scored) -> Option<Hit> {
         let hit = match scored.source {
-            Source::External(at) => self.remote.hit(self.remote.offers.get(at)?),
-            Source::Slot(slot) => {
+            HitSource::External(at) => self.remote.hit(self.remote.offers.get(at)?),
+            HitSource::Slot(slot) => {
                 let (state, standing) = self.inner.best_view(&self.index.store, &self.entry(slot)?, self.only)?;
                 new_hit(Listed { lesson: self.lesson(scored.source)?, state, standing }, scored.score, None)
             }
@@ -377,10 +379,10 @@ impl Search<'_> {
             && searched.all(|(_, bank)| bank.live.is_empty())
     }
 
-    pub fn lesson(&self, source: Source) -> Option<Lesson> {
+    pub fn lesson(&self, source: HitSource) -> Option<Lesson> {
         match source {
-            Source::Slot(slot) => self.index.read_lesson(&self.entry(slot)?.id),
-            Source::External(at) => self.remote.offers.get(at).map(|offer| offer.lesson.clone()),
+            HitSource::Slot(slot) => self.index.read_lesson(&self.entry(slot)?.id),
+            HitSource::External(at) => self.remote.offers.get(at).map(|offer| offer.lesson.clone()),
         }
     }
 
@@ -392,17 +394,17 @@ impl Search<'_> {
         self.inner.weight(slot, self.only)
     }
 
-    pub fn id(&self, source: Source) -> Option<LessonId> {
+    pub fn id(&self, source: HitSource) -> Option<LessonId> {
         match source {
-            Source::Slot(slot) => self.entry(slot).map(|entry| entry.id),
-            Source::External(at) => self.remote.offers.get(at).map(|offer| offer.lesson.id()),
+            HitSource::Slot(slot) => self.entry(slot).map(|entry| entry.id),
+            HitSource::External(at) => self.remote.offers.get(at).map(|offer| offer.lesson.id()),
         }
     }
 
-    fn kind_and_task(&self, source: Source) -> Option<(LessonKind, u64)> {
+    fn kind_and_task(&self, source: HitSource) -> Option<(LessonKind, u64)> {
         match source {
-            Source::Slot(slot) => self.entry(slot).map(|entry| (entry.kind, entry.task)),
-            Source::External(at) => {
+            HitSource::Slot(slot) => self.entry(slot).map(|entry| (entry.kind, entry.task)),
+            HitSource::External(at) => {
                 self.remote.offers.get(at).map(|offer| (offer.lesson.kind, task_key(&offer.lesson.task)))
             }
         }

@@ -18,7 +18,7 @@ use super::{
     search::{MAX_TOPIC_SLOTS, Search},
     state::Inner,
 };
-use crate::{search::recall::Source, storage::bank::Store};
+use crate::{search::recall::HitSource, storage::bank::Store};
 
 /// The most recent lessons of one topic that are examined, besides those that are hits already.
 const MAX_VERSIONS: usize = 16;
@@ -32,7 +32,7 @@ pub(super) fn is_taught_directly(evidence: &Evidence) -> bool {
 
 struct Version {
     id: LessonId,
-    source: Source,
+    source: HitSource,
     state: State,
     taught_directly: bool,
     /// The sequence number of each live `Taught` claim.
@@ -60,7 +60,7 @@ impl Version {
                 }
             }
         }
-        Some(Self { id: entry.id, source: Source::Slot(slot), state, taught_directly, seqs })
+        Some(Self { id: entry.id, source: HitSource::Slot(slot), state, taught_directly, seqs })
     }
 
     fn remote(search: &Search<'_>, position: usize, id: LessonId) -> Self {
@@ -70,7 +70,7 @@ impl Version {
         let taught_directly =
             records().any(|r| matches!(r.claim(), Claim::Taught { evidence, .. } if is_taught_directly(evidence)));
         let seqs = records().map(|record| ((record.bank(), record.author()), record.seq())).collect();
-        Self { id, source: Source::External(position), state, taught_directly, seqs }
+        Self { id, source: HitSource::External(position), state, taught_directly, seqs }
     }
 
     /// The sequence number at which this version replaced `earlier`, if it did.

@@ -14,7 +14,7 @@ use folklore_store::{
     storage::{
         bank::{BankInfo, Batch, Store},
         runs::log::{
-            Branch, Ending, Lease, MAX_COPIED_BYTES_OF_PEER, MAX_COPIES, MAX_COPIES_OF_PEER, MAX_OPEN_RUNS,
+            Branch, EndOfRun, Lease, MAX_COPIED_BYTES_OF_PEER, MAX_COPIES, MAX_COPIES_OF_PEER, MAX_OPEN_RUNS,
             MAX_STARTED, MAX_STEP_BYTES, NewRun, RunError, StateHash,
         },
     },
@@ -23,11 +23,11 @@ use proptest::prelude::*;
 
 use crate::common::{action, home, key, long_action, new_run, open_clean, run, teach};
 
-fn ending(store: &Store, lease: &Lease) -> Ending {
+fn ending(store: &Store, lease: &Lease) -> EndOfRun {
     let info = store.run_info(&lease.name).unwrap();
     let mut digest = *blake3::hash(lease.name.as_bytes()).as_bytes();
     digest[0] = info.steps as u8;
-    Ending { lease: lease.clone(), state: info.state, outcome: Outcome::Failure, digest }
+    EndOfRun { lease: lease.clone(), state: info.state, outcome: Outcome::Failure, digest }
 }
 
 fn steps_of(store: &Store, name: &str) -> Vec<Step> {
@@ -291,7 +291,7 @@ fn what_a_run_taught_and_its_end_are_one_group() {
     let store = open_clean(dir.path());
     let lease = store.begin_run(new_run("a"), 1).unwrap();
     store.record_step(&lease, 1, &action(1), 1).unwrap();
-    let stale = Ending { state: StateHash([0; 32]), ..ending(&store, &lease) };
+    let stale = EndOfRun { state: StateHash([0; 32]), ..ending(&store, &lease) };
     let batch = || Batch { runs: vec![run(1, Outcome::Failure, 10)], ..teach([1, 2]) };
     assert_eq!(store.end_run(&key(1), 2, batch(), &stale).unwrap_err(), RunError::Moved("a".into()));
     assert_eq!(store.counts().records, 0);

@@ -9,7 +9,7 @@ use std::{
 use folklore_os::text::{self, Text};
 
 use super::{MAX_BYTES, Request, delimited, error::Problem, grid::Grid, json, workbook};
-use crate::input::{Compression, DiskFile, Source};
+use crate::input::{Compression, DiskFile, ImportFile};
 
 /// The columns must be named within this many bytes.
 const START_BYTES: u64 = 1024 * 1024;

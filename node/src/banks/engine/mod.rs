@@ -87,7 +87,7 @@ const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(2);
 const IDLE: Duration = Duration::from_secs(60);
 
 /// The engine's dependencies and settings.
-pub struct Parts {
+pub struct EngineParts {
     /// This node's id.
     pub me: AuthorId,
     /// Seeds the state machine's random numbers.
@@ -111,7 +111,7 @@ pub struct Parts {
 }
 
 /// Starts the engine; the handle stops it when dropped.
-pub(crate) fn start(parts: Parts, identity: Option<Identity>) -> EngineHandle {
+pub(crate) fn start(parts: EngineParts, identity: Option<Identity>) -> EngineHandle {
     let clock = Clock::start();
     let (commands, receiver) = mpsc::channel(COMMAND_QUEUE);
     let (done, results) = mpsc::unbounded_channel();

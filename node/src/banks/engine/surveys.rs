@@ -17,12 +17,14 @@ use super::{
     Adviser, Command, Engine, EngineHandle, RunTransfers, Stopped, TaskNames, TaskResult,
     finished_runs::{list_tasks, may_read_runs, shared_imports},
 };
-use crate::api::ApiResult;
-use crate::banks::{
-    grade_questions::GradeReceiver,
-    handovers::branch_id,
-    run_questions::{ListedBranch, Question, RunFilter, RunListing},
-    threads::ThreadStore,
+use crate::{
+    api::ApiResult,
+    banks::{
+        grade_questions::GradeReceiver,
+        handovers::branch_id,
+        run_questions::{ListedBranch, RunFilter, RunListing, RunQuestion},
+        threads::ThreadStore,
+    },
 };
 
 /// `None` if the reply is empty or malformed.
@@ -40,7 +42,7 @@ impl EngineHandle {
     pub(crate) async fn survey(
         &self,
         bank: BankId,
-        question: &Question,
+        question: &RunQuestion,
         within_ms: u64,
     ) -> Result<SurveyOutcome, Stopped> {
         let question = canonical::encode(question);
@@ -52,7 +54,7 @@ impl EngineHandle {
         &self,
         bank: BankId,
         route: &[AuthorId],
-        question: &Question,
+        question: &RunQuestion,
         within_ms: u64,
     ) -> Result<Option<T>, Stopped> {
         let question = canonical::encode(question);
@@ -103,7 +105,7 @@ impl Engine {
         };
         let result = move |payload| TaskResult::Query(QueryEvent::SurveyAnswered { effect_id, payload });
         self.spawn_task(Some(result(None)), move |store, catalogue| {
-            let Ok(question) = canonical::decode::<Question, MAX_MESSAGE_BYTES>(&question) else {
+            let Ok(question) = canonical::decode::<RunQuestion, MAX_MESSAGE_BYTES>(&question) else {
                 return vec![result(None)];
             };
             let reads = store.watch_reads();
@@ -129,47 +131,47 @@ struct Responder {
 
 impl Responder {
     /// Empty if there is nothing to report.
-    fn answer(&self, store: &Store, catalogue: &Catalogue, question: Question) -> ApiResult<Vec<u8>> {
+    fn answer(&self, store: &Store, catalogue: &Catalogue, question: RunQuestion) -> ApiResult<Vec<u8>> {
         let Self { bank, peer, .. } = *self;
         if !may_read_runs(store, catalogue, &bank, &peer) {
             return Ok(Vec::new());
         }
         let imports = || shared_imports(self.adviser.as_deref(), &bank);
         let payload = match question {
-            Question::Runs(filter) => {
+            RunQuestion::Runs(filter) => {
                 let listing = self.list(store, &filter);
                 (!listing.runs.is_empty()).then(|| canonical::encode(&listing))
             }
-            Question::Head(branch) => {
+            RunQuestion::Head(branch) => {
                 let described = self.local_id(store, branch).and_then(|id| store.shared_run(&id));
                 described.map(|(_, head, about)| canonical::encode(&(head, about)))
             }
-            Question::Steps { branch, from, offset } => match self.local_id(store, branch) {
+            RunQuestion::Steps { branch, from, offset } => match self.local_id(store, branch) {
                 Some(id) => {
                     Some(canonical::encode(&store.shared_step_pieces(bank, &id, from, offset, ITEMS_BUDGET_BYTES)?))
                 }
                 None => None,
             },
-            Question::DeleteCopy(run) => {
+            RunQuestion::DeleteCopy(run) => {
                 let head = RunHead { run, open: false, steps: 0, state: [0; 32], marks: Vec::new(), given: Vec::new() };
                 store.hear_run(peer, bank, &head, None, self.now_ms)?;
                 Some(canonical::encode(&true))
             }
-            Question::Attempts(names) => {
+            RunQuestion::Attempts(names) => {
                 let tasks = list_tasks((store, catalogue), &self.task_names, &peer, &bank, imports(), names);
                 (!tasks.is_empty()).then(|| canonical::encode(&tasks))
             }
-            Question::Attempt { run, offset, bytes } => {
+            RunQuestion::Attempt { run, offset, bytes } => {
                 let budget = ITEMS_BUDGET_BYTES.min(bytes as usize);
                 let (piece, left) =
                     self.transfers.piece((store, catalogue), &peer, (bank, run), imports(), offset, budget);
                 (!piece.is_empty()).then(|| canonical::encode(&(piece, left)))
             }
-            Question::Thread { key, digest } => match &self.threads {
+            RunQuestion::Thread { key, digest } => match &self.threads {
                 Some(threads) => threads.last_entry(bank, &key, digest)?.as_ref().map(canonical::encode),
                 None => None,
             },
-            Question::Grade(question) => self.grades.as_ref().ok_or(Stopped)?.answer(bank, question)?,
+            RunQuestion::Grade(question) => self.grades.as_ref().ok_or(Stopped)?.answer(bank, question)?,
         };
         Ok(payload.unwrap_or_default())
     }

@@ -15,7 +15,7 @@ use super::{
     records::{self, Kind, Records},
     scan,
 };
-use crate::config::home::Damage;
+use crate::config::home::DamagedFile;
 
 impl ThreadStore {
     /// The cause and the remedy, for as long as writes fail.
@@ -35,11 +35,11 @@ impl ThreadStore {
     }
 
     /// Waits for the scan after a start, which finds the damage that earlier runs have marked.
-    pub fn damage(&self) -> Vec<Damage> {
+    pub fn damage(&self) -> Vec<DamagedFile> {
         let faults = self.scanned().faults.clone();
         let describe = |(path, fault): (PathBuf, Fault)| match fault {
             Fault::Loss(id) => self.describe_loss(path, &id),
-            Fault::Unreadable(problem) => path.exists().then(|| Damage {
+            Fault::Unreadable(problem) => path.exists().then(|| DamagedFile {
                 path,
                 problem,
                 remedy: "restore a backup, or remove the file, and run 'folklore doctor --verify'".into(),
@@ -49,7 +49,7 @@ impl ThreadStore {
     }
 
     /// `None` if the operator has accepted the loss.
-    fn describe_loss(&self, path: PathBuf, id: &ThreadId) -> Option<Damage> {
+    fn describe_loss(&self, path: PathBuf, id: &ThreadId) -> Option<DamagedFile> {
         let marker = marker_of(&path);
         let has_loss = || self.lock(&id.key).with(id.space, |log| Ok::<_, LogError>(log.loss().is_some()));
         if !marker.exists() && matches!(has_loss(), Ok(false)) {
@@ -57,7 +57,7 @@ impl ThreadStore {
         }
         let from_member =
             if id.space.is_shared { "run 'folklore sync --wait' with a member that has them, " } else { "" };
-        Some(Damage {
+        Some(DamagedFile {
             path,
             problem: format!("thread {} has lost entries to damage", id.key),
             remedy: format!(
@@ -69,7 +69,7 @@ impl ThreadStore {
 }
 
 /// Checks the threads of a home whose daemon is stopped, and changes nothing.
-pub(crate) fn verify_files(home: &Path) -> Vec<Damage> {
+pub(crate) fn verify_files(home: &Path) -> Vec<DamagedFile> {
     let dir = home.join(DIR);
     let known = inventory::read(&dir).unwrap_or_default();
     let mut files: BTreeMap<PathBuf, Listing> =
@@ -87,7 +87,7 @@ pub(crate) fn verify_files(home: &Path) -> Vec<Damage> {
             Err(error) => format!("the thread cannot be read: {error}"),
         };
         let remedy = "restore a backup, or start the node and run 'folklore doctor --verify' to salvage it".into();
-        Some(Damage { path, problem, remedy })
+        Some(DamagedFile { path, problem, remedy })
     };
     files.into_iter().filter_map(check).collect()
 }

@@ -21,7 +21,7 @@ use super::{
     Listing, ThreadId,
     disk::{self, Disk},
     loss::{DatedEntry, Loss, marker_of},
-    records::{self, Kind, Place},
+    records::{self, Kind, RecordPosition},
 };
 use crate::api::{ApiError, ThreadLoss};
 
@@ -67,7 +67,7 @@ pub(crate) struct ThreadLog {
     disk: Arc<Disk>,
     index: ThreadIndex,
     /// By position in the index.
-    places: Vec<Place>,
+    places: Vec<RecordPosition>,
     entries: Vec<DatedEntry>,
     bytes: u64,
     has_own_entry: bool,
@@ -103,7 +103,7 @@ impl ThreadLog {
         Self { loss: self.loss, ..Self::empty(self.path.clone(), self.id.clone(), self.me, Arc::clone(&self.disk)) }
     }
 
-    fn add(&mut self, place: Place, id: ItemId, item: &ThreadItem) {
+    fn add(&mut self, place: RecordPosition, id: ItemId, item: &ThreadItem) {
         self.index.add(id, item);
         self.places.push(place);
         if let ThreadItem::Entry(entry) = item {
@@ -378,8 +378,14 @@ impl ThreadLog {
         Ok(())
     }
 
-    fn write_record(&mut self, out: &mut impl Write, kind: Kind, id: ItemId, payload: &[u8]) -> io::Result<Place> {
-        let place = Place { kind, offset: self.bytes, payload_bytes: payload.len() as u32 };
+    fn write_record(
+        &mut self,
+        out: &mut impl Write,
+        kind: Kind,
+        id: ItemId,
+        payload: &[u8],
+    ) -> io::Result<RecordPosition> {
+        let place = RecordPosition { kind, offset: self.bytes, payload_bytes: payload.len() as u32 };
         out.write_all(&records::encode(kind, id, payload))?;
         self.bytes = place.end();
         Ok(place)

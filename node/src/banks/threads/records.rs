@@ -36,20 +36,20 @@ const KINDS: [Kind; 5] = [Kind::Header, Kind::Leaf, Kind::Branch, Kind::Entry, K
 
 /// Where a record is in its file.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Place {
+pub(super) struct RecordPosition {
     pub kind: Kind,
     pub offset: u64,
     pub payload_bytes: u32,
 }
 
-impl Place {
+impl RecordPosition {
     pub fn end(&self) -> u64 {
         self.offset + HEAD_BYTES as u64 + u64::from(self.payload_bytes)
     }
 }
 
 struct Head {
-    place: Place,
+    place: RecordPosition,
     id: ItemId,
     checksum: u32,
 }
@@ -63,7 +63,7 @@ impl Head {
             return None;
         }
         let id = ItemId(std::array::from_fn(|n| bytes[5 + n]));
-        Some(Self { place: Place { kind, offset, payload_bytes: word(1) }, id, checksum: word(21) })
+        Some(Self { place: RecordPosition { kind, offset, payload_bytes: word(1) }, id, checksum: word(21) })
     }
 }
 
@@ -101,7 +101,7 @@ pub(super) fn parse_commit(payload: &[u8]) -> Option<Listing> {
 }
 
 /// The payload of the record at `place`, or `None` if it is damaged.
-pub(super) fn read(file: &File, place: Place) -> io::Result<Option<Vec<u8>>> {
+pub(super) fn read(file: &File, place: RecordPosition) -> io::Result<Option<Vec<u8>>> {
     let mut bytes = vec![0; HEAD_BYTES + place.payload_bytes as usize];
     match file.read_exact_at(&mut bytes, place.offset) {
         Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(None),
@@ -130,7 +130,8 @@ pub(super) fn header(file: &File) -> io::Result<Option<Vec<u8>>> {
 pub(super) fn last_commit(file: &File) -> io::Result<Option<Listing>> {
     let bytes = file.metadata()?.len();
     let Some(offset) = bytes.checked_sub(COMMIT_BYTES as u64) else { return Ok(None) };
-    let payload = read(file, Place { kind: Kind::Commit, offset, payload_bytes: COMMIT_PAYLOAD_BYTES as u32 })?;
+    let payload =
+        read(file, RecordPosition { kind: Kind::Commit, offset, payload_bytes: COMMIT_PAYLOAD_BYTES as u32 })?;
     let listing = payload.and_then(|payload| parse_commit(&payload));
     Ok(listing.map(|listing| Listing { bytes, ..listing }))
 }
@@ -152,7 +153,7 @@ impl<'a> Records<'a> {
         Self { reader, offset: 0, len, payload: Vec::new(), has_skipped: false }
     }
 
-    pub fn next_record(&mut self) -> io::Result<Option<(Place, ItemId)>> {
+    pub fn next_record(&mut self) -> io::Result<Option<(RecordPosition, ItemId)>> {
         let mut bytes = [0; HEAD_BYTES];
         while self.offset + HEAD_BYTES as u64 <= self.len {
             self.reader.read_exact(&mut bytes)?;

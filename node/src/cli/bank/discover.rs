@@ -12,7 +12,7 @@ use crate::{
     config::home::Home,
     interfaces::client::typed,
     packages::Ecosystem,
-    sharing::{community::checked_location, mailbox::Settings},
+    sharing::{community::checked_location, mailbox::JoinedMailbox},
     workspace::{
         dependencies::NamedBanks,
         project::{Project, remote},
@@ -92,7 +92,7 @@ async fn followed_banks(context: &Context) -> ApiResult<Vec<FollowedBank>> {
         let public = list.mailboxes.into_iter().filter(|it| it.public);
         return Ok(public.map(|it| FollowedBank { url: it.remote, packages: Vec::new() }).collect());
     }
-    let mailboxes = Settings::load(&Home::at(&context.data()?))?;
+    let mailboxes = JoinedMailbox::load(&Home::at(&context.data()?))?;
     let public = mailboxes.into_iter().filter(|it| !it.is_team());
     Ok(public.map(|it| FollowedBank { url: it.location.url, packages: it.packages }).collect())
 }

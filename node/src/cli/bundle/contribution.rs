@@ -17,7 +17,7 @@ use crate::{
     sharing::transfer::{
         armor::Armored,
         cannot,
-        contribution::{SignedContribution, Subject},
+        contribution::{ContributionSubject, SignedContribution},
     },
 };
 
@@ -32,7 +32,7 @@ struct Report {
 }
 
 pub(super) async fn take_in(signed: &SignedContribution, endorse: bool, context: &mut Context) -> ApiResult<u8> {
-    let is_dispute = matches!(signed.subject, Subject::Dispute { .. });
+    let is_dispute = matches!(signed.subject, ContributionSubject::Dispute { .. });
     if is_dispute && endorse {
         return Err(ApiError::bad_request("this contribution disputes a lesson: read it without --endorse"));
     }

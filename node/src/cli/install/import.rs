@@ -13,7 +13,7 @@ use crate::{
             report::{self, DEFAULT_LIMIT},
         },
     },
-    learning::scan::Options,
+    learning::scan::ScanOptions,
     workspace::coding_agents::transcripts_dir,
 };
 
@@ -49,7 +49,7 @@ pub(super) async fn offer(args: &InstallArgs, sharing: &Sharing, context: &mut C
         }
         return Ok(Report::default());
     }
-    let options = Options { within: target.project_dir()?, as_project: None };
+    let options = ScanOptions { within: target.project_dir()?, as_project: None };
     let scan = scan::read(scan::client_files(target.client), &options, context);
     let report = report::Report::new(&scan, DEFAULT_LIMIT, context).await;
     if !context.out.is_json() && (scan.transcripts > 0 || args.import) {

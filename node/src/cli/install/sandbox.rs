@@ -8,7 +8,9 @@ use super::{Edit, Target, locate};
 use crate::{
     api::{ApiError, ApiResult},
     cli::Context,
-    interfaces::install::{HookCommand, Scope, Setup, has_portable_hooks, hooks_file, set_hooks, set_up_checkout},
+    interfaces::install::{
+        CheckoutSetup, HookCommand, InstallScope, has_portable_hooks, hooks_file, set_hooks, set_up_checkout,
+    },
     workspace::{coding_agents::Agent, project::Project},
 };
 
@@ -19,7 +21,7 @@ pub(super) fn write_hooks(target: &Target, context: &mut Context) -> ApiResult<u
     if !project.root.join(".git").exists() {
         return Err(ApiError::bad_request("this is not a git checkout: run the command in the project's folder"));
     }
-    let scope = Scope::Shared(&project.root);
+    let scope = InstallScope::Shared(&project.root);
     let changed = set_hooks(client, scope, Some(&HookCommand::portable(client)), dry_run)?;
     let settings = hooks_file(client, scope)?.display().to_string();
     let edit = Edit { client: client.name(), settings, mcp_settings: None, changed, dry_run };
@@ -37,16 +39,16 @@ pub(super) fn write_hooks(target: &Target, context: &mut Context) -> ApiResult<u
 /// Points the checkout's committed hooks at the local home, and returns their clients. No tracked file changes.
 pub(in crate::cli) fn enable_committed_hooks(root: &Path, context: &Context) -> ApiResult<Vec<Agent>> {
     let data = locate("the data directory", std::path::absolute(context.data()?))?;
-    let setup = Setup::of_sandbox(data);
+    let setup = CheckoutSetup::of_sandbox(data);
     let mut clients = Vec::new();
     for &client in Agent::value_variants().iter().filter(|client| has_portable_hooks(**client, root)) {
         // What `install --project` has saved stays. It may belong to the host of a container.
-        if let Some(chosen) = Setup::find(client, root).filter(|found| !found.ci) {
+        if let Some(chosen) = CheckoutSetup::find(client, root).filter(|found| !found.ci) {
             if chosen.data != setup.data {
                 continue;
             }
         } else {
-            set_up_checkout(client, Scope::Shared(root), Some(&setup), false)?;
+            set_up_checkout(client, InstallScope::Shared(root), Some(&setup), false)?;
         }
         clients.push(client);
     }

@@ -28,7 +28,7 @@ use crate::{
     },
     learning::scan::{Cost, Scan, ScannedProject},
     privacy::{
-        readers::{Readers, Source},
+        readers::{LessonSource, Readers},
         sanitize::redacted,
     },
     sharing::mailbox,
@@ -59,7 +59,7 @@ struct Target {
 impl Target {
     /// An unknown project may have opted out, so its lessons are never shared.
     fn admits(&self, scanned: &ScannedProject) -> bool {
-        self.readers.admit(&scanned.project.as_ref().map_or(Source::Private, Source::of_project)).is_ok()
+        self.readers.admit(&scanned.project.as_ref().map_or(LessonSource::Private, LessonSource::of_project)).is_ok()
     }
 }
 
@@ -202,7 +202,7 @@ impl Offer<'_> {
         if typed::<BankListResponse>(&client.get("banks").await?)?.banks.iter().any(|it| it.id == id && it.public) {
             return Err(ApiError::refused(format!("'{name}' is public: lessons from transcripts need a private bank")));
         }
-        let mailbox = mailbox::Settings::load(&Home::at(home))?.into_iter().find(|it| it.bank == id);
+        let mailbox = mailbox::JoinedMailbox::load(&Home::at(home))?.into_iter().find(|it| it.bank == id);
         let readers = mailbox.map_or(Readers::Members, |mailbox| mailbox.readers());
         Ok(Some(Target { id, name: bank_name, readers }))
     }

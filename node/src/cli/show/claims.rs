@@ -7,7 +7,7 @@ use crate::{
     api::{ClaimView, EvidenceView, MCP_AGENT, SHELL_AGENT},
     cli::words::{indent, with_lines},
     privacy::run_policy::RunKind,
-    recall::authorship::{UNNAMED_MODEL, Writer},
+    recall::authorship::{LessonAuthor, UNNAMED_MODEL},
 };
 
 /// A claim's time and what its `author` did, with the evidence or the reason below.
@@ -32,21 +32,21 @@ fn evidence(evidence: &EvidenceView) -> Vec<String> {
 }
 
 fn authorship(evidence: &EvidenceView) -> Option<String> {
-    let writing = match Writer::named(&evidence.induced_by) {
-        Writer::Unknown if evidence.attempts == 0 => return None,
-        Writer::Grade if evidence.outcome == Outcome::Success => {
+    let writing = match LessonAuthor::named(&evidence.induced_by) {
+        LessonAuthor::Unknown if evidence.attempts == 0 => return None,
+        LessonAuthor::Grade if evidence.outcome == Outcome::Success => {
             return Some("A grade or a table says that this answer is right.".to_owned());
         }
-        Writer::Grade => return Some("No run at that site supports this answer.".to_owned()),
-        Writer::Unknown => "It was learned".to_owned(),
-        Writer::Extractor => "Folklore's built-in extractor learned it".to_owned(),
-        Writer::Person => "A person wrote it".to_owned(),
-        Writer::Agent => "An agent wrote it".to_owned(),
-        Writer::Import if evidence.attempts == 0 => "It was imported".to_owned(),
-        Writer::Import => "It was imported, and comes".to_owned(),
-        Writer::Tidy => "A tidy pass wrote it".to_owned(),
-        Writer::Model(UNNAMED_MODEL) => "A model wrote it".to_owned(),
-        Writer::Model(model) => format!("The model {model} wrote it"),
+        LessonAuthor::Grade => return Some("No run at that site supports this answer.".to_owned()),
+        LessonAuthor::Unknown => "It was learned".to_owned(),
+        LessonAuthor::Extractor => "Folklore's built-in extractor learned it".to_owned(),
+        LessonAuthor::Person => "A person wrote it".to_owned(),
+        LessonAuthor::Agent => "An agent wrote it".to_owned(),
+        LessonAuthor::Import if evidence.attempts == 0 => "It was imported".to_owned(),
+        LessonAuthor::Import => "It was imported, and comes".to_owned(),
+        LessonAuthor::Tidy => "A tidy pass wrote it".to_owned(),
+        LessonAuthor::Model(UNNAMED_MODEL) => "A model wrote it".to_owned(),
+        LessonAuthor::Model(model) => format!("The model {model} wrote it"),
     };
     if evidence.attempts == 0 {
         return Some(format!("{writing}."));

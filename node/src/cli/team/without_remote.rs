@@ -5,13 +5,13 @@ use std::path::Path;
 use crate::{
     api::{ApiError, ApiResult},
     config::home::Home,
-    sharing::mailbox::Settings,
+    sharing::mailbox::JoinedMailbox,
     workspace::project::{Project, TeamFile, remote},
 };
 
 /// The project under the name that its team knows, and the URL of the mailbox if that is known.
 pub(super) fn locate(project: Project, file: &TeamFile, home: &Path, ci: bool) -> ApiResult<(Project, Option<String>)> {
-    let teams = Settings::load(&Home::at(home))?;
+    let teams = JoinedMailbox::load(&Home::at(home))?;
     let joined = teams.iter().find(|team| team.bank.starts_with(&file.bank) && team.covers(&project.tags()));
     // The URL that worked before may be that of a proxy, which the file does not know.
     if let Some(team) = joined {

@@ -27,13 +27,13 @@ const FROM_BACKUP: &str = "copy it from a backup, which 'folklore restore FILE -
 
 /// A damaged file of any store.
 #[derive(Debug)]
-pub(crate) struct Damage {
+pub(crate) struct DamagedFile {
     pub path: PathBuf,
     pub problem: String,
     pub remedy: String,
 }
 
-impl fmt::Display for Damage {
+impl fmt::Display for DamagedFile {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}; {}", self.path.display(), self.problem, self.remedy)
     }
@@ -41,7 +41,7 @@ impl fmt::Display for Damage {
 
 impl Home {
     /// Reads every plain file. Returns their number, and the damage that is new or was known.
-    pub(crate) fn verify_files(&self) -> (usize, Vec<Damage>) {
+    pub(crate) fn verify_files(&self) -> (usize, Vec<DamagedFile>) {
         let mut found = self.known_damage();
         let mut count = 0;
         for row in FILES.iter().filter(|row| row.format.is_verified_file()) {
@@ -58,7 +58,7 @@ impl Home {
     }
 
     /// The damage that is known without reading every file, by relative path.
-    pub(crate) fn known_damage(&self) -> BTreeMap<String, Damage> {
+    pub(crate) fn known_damage(&self) -> BTreeMap<String, DamagedFile> {
         let mut found = BTreeMap::new();
         for (name, note) in notes::list(&self.dir) {
             match self.noted_damage(&name, note) {
@@ -85,7 +85,7 @@ impl Home {
         found
     }
 
-    fn noted_damage(&self, name: &str, note: Note) -> Option<Damage> {
+    fn noted_damage(&self, name: &str, note: Note) -> Option<DamagedFile> {
         let row = files::row(name).filter(|row| row.format.is_verified_file())?;
         let damage = self.inspect(row, name);
         if damage.is_some() || note == Note::Found {
@@ -99,14 +99,14 @@ impl Home {
     }
 
     /// `None` if the file is intact or gone.
-    fn inspect(&self, row: &HomeFile, name: &str) -> Option<Damage> {
+    fn inspect(&self, row: &HomeFile, name: &str) -> Option<DamagedFile> {
         let path = self.dir.join(name);
         let content = match fs::read(&path) {
             Ok(content) => content,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return None,
             Err(error) => {
                 let remedy = "check its permissions and the disk, or restore a backup".to_owned();
-                return Some(Damage { path, problem: format!("it cannot be read: {error}"), remedy });
+                return Some(DamagedFile { path, problem: format!("it cannot be read: {error}"), remedy });
             }
         };
         let (problem, remedy) = match row.format {
@@ -122,11 +122,11 @@ impl Home {
             }
             Format::Database | Format::Index | Format::Threads | Format::Unchecked => return None,
         };
-        Some(Damage { path, problem, remedy })
+        Some(DamagedFile { path, problem, remedy })
     }
 
-    fn loss(&self, row: &HomeFile, name: &str, problem: &str) -> Damage {
-        Damage {
+    fn loss(&self, row: &HomeFile, name: &str, problem: &str) -> DamagedFile {
+        DamagedFile {
             path: self.dir.join(name),
             problem: format!("{problem} (contents: {})", row.contents),
             remedy: "restore a backup, or accept the loss with 'folklore doctor --repair'".to_owned(),

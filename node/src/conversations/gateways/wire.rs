@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::conversations::{
-    receipts::Scope,
+    receipts::ReceiptScope,
     run_names::{NameHash, run_name},
 };
 
@@ -40,7 +40,7 @@ impl From<NameHash> for RunTag {
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "HookGatewayRequest")]
 pub(crate) struct GatewayRequest {
-    pub scope: Scope,
+    pub scope: ReceiptScope,
     /// A random number that names the gateway's process.
     pub gateway: u64,
     pub call: GatewayCall,

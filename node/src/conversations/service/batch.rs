@@ -6,7 +6,7 @@ use super::{Conversations, receipts::event_of};
 use crate::{
     api::{ApiError, ApiResult},
     conversations::{
-        batch::{BatchReply, Continuation, Joining, Lookup},
+        batch::{BatchReply, Continuation, Lookup, RunToJoin},
         event::Event,
         gateways::GatewayId,
         placement::{ReceiptSource, move_event, request_key},
@@ -68,7 +68,11 @@ impl Conversations {
     }
 
     /// Places a conversation in the open run of its name, or else in a new one.
-    fn join(&self, scope: &Event, Joining { gateway, placement, earlier_requests }: &Joining) -> ApiResult<Receipt> {
+    fn join(
+        &self,
+        scope: &Event,
+        RunToJoin { gateway, placement, earlier_requests }: &RunToJoin,
+    ) -> ApiResult<Receipt> {
         let open = self.receipts.join_run(scope, &placement.keys_as_first(), placement.first.clone())?.found;
         let run = match open {
             Some(found) if found.receipt.session != placement.first.session => found.receipt,

@@ -74,11 +74,11 @@ mod tests {
     use folklore_protocol::Outcome;
 
     use super::*;
-    use crate::{config::induction::InductionOptions, learning::worker::Plan};
+    use crate::{config::induction::InductionOptions, learning::worker::InductionPlan};
 
     fn report(grade: Grade, has_model: bool) -> EndReport {
         let options = InductionOptions { model: Some("writer".into()), ..InductionOptions::default() };
-        let model = Plan::of(&options.with_provider("openai").unwrap()).unwrap();
+        let model = InductionPlan::of(&options.with_provider("openai").unwrap()).unwrap();
         EndReport {
             grade,
             answer: None,

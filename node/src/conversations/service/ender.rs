@@ -15,9 +15,9 @@ use super::{
 use crate::{
     api::{ApiResult, Grade, staying_lessons},
     banks::archive,
-    conversations::{ending::Ended, retention::Expiry},
+    conversations::{ending::ConversationEnded, retention::Expiry},
     learning::{
-        ending::{FinishedRun, RunEnd, Tally, end_run},
+        ending::{FinishedRun, RunEnd, RunTally, end_run},
         episodes::Episodes,
         ingest::{GradedRun, Ingest, LiveCase},
         job_plan::{JobPlan, ReflectionKind, RunFacts, plan_jobs},
@@ -38,7 +38,7 @@ struct Closing {
     bank: BankId,
     key: RunKey,
     given: Vec<BankLesson>,
-    tally: Tally,
+    tally: RunTally,
     case: Option<CapturedRun>,
 }
 
@@ -90,7 +90,7 @@ impl Ender {
 
     /// Ends a conversation whose last event is recorded. The caller holds its lock for learning. `None` if it has
     /// no file.
-    pub(super) fn end_reported(&self, id: &str, report: &EndReport) -> ApiResult<Option<Ended>> {
+    pub(super) fn end_reported(&self, id: &str, report: &EndReport) -> ApiResult<Option<ConversationEnded>> {
         let grade = &report.grade;
         // The model must be shown what the extractor learns from this run, or it would write that again.
         let learned = self.learner.learn_and_announce(id);
@@ -122,7 +122,7 @@ impl Ender {
             _ => Vec::new(),
         };
         let finished = stored.zip(latest.as_ref()).map(|(stored, (digest, run))| {
-            let origin = precedents::Origin::Conversation { name: stored.name.clone() };
+            let origin = precedents::CaseOrigin::Conversation { name: stored.name.clone() };
             let live = LiveCase { origin, listing: stored.listing.clone(), follows_exception: facts.follows_exception };
             let answers = GradedRun::new(*digest, &stored.dialogue, run.outcome.status.into(), grade, live);
             let answers = if has_answers { Some(GradedRun { earlier: &earlier, ..answers }) } else { None };
@@ -134,7 +134,8 @@ impl Ender {
         let conclusion = end_run(&self.ingest, &self.lesson_writer, end)?;
 
         let run = latest.as_ref().map(|(digest, _)| digest_hex(digest));
-        let mut ended = Ended { run, queued: None, warning: report.unread_correction(facts.follows_exception) };
+        let mut ended =
+            ConversationEnded { run, queued: None, warning: report.unread_correction(facts.follows_exception) };
         let mut queued = Ok(());
         if is_corrected {
             let taken = conclusion.taken?;
@@ -179,7 +180,7 @@ impl Ender {
                     None => self.routing.bank_of(&session.origin),
                 },
                 key: self.routing.run_key(session),
-                tally: Tally { row: self.counters.row_of(id, session), given: given.clone() },
+                tally: RunTally { row: self.counters.row_of(id, session), given: given.clone() },
                 given,
                 case: if is_read { Some(self.learner.to_reflect_on(id, session, last_words)?) } else { None },
             }))

@@ -20,17 +20,17 @@ use crate::{
     },
     banks::shards::is_within,
     learning::{
-        episodes::{Episode, Episodes, State, Watch, trial::Trial},
+        episodes::{Episode, EpisodeState, Episodes, Watch, trial::Trial},
         ingest::{Ingest, Relation, SourceId},
         run_log::{
             RunLog,
             names::listed_name,
             origin::Origin,
-            session::{Context, Offer, PROMPT_ACTION, Session},
+            session::{AgentContext, OfferedLesson, PROMPT_ACTION, Session},
         },
         teaching::Teacher,
     },
-    recall::{Audience, Place, Selector, redacted},
+    recall::{Audience, Selector, TextOrigin, redacted},
     workspace::project,
 };
 
@@ -99,7 +99,7 @@ impl Explainer {
         let episodes = self.episodes.of_conversation(&run.id)?;
         let mut requests: Vec<_> = episodes.iter().filter_map(|episode| self.request(session, episode)).collect();
         requests.sort_by_key(|request| request.step);
-        let given = |(subagent, context): (Option<&str>, &Context)| -> Vec<_> {
+        let given = |(subagent, context): (Option<&str>, &AgentContext)| -> Vec<_> {
             context.offers.values().map(|offer| self.given(subagent, context, offer)).collect()
         };
         let mut given: Vec<_> = session.contexts().flat_map(given).collect();
@@ -144,7 +144,7 @@ impl Explainer {
         lessons.iter().map(|(bank, id)| LessonInBank { lesson: self.lesson_name(id), bank: bank.to_string() }).collect()
     }
 
-    fn given(&self, subagent: Option<&str>, context: &Context, offer: &Offer) -> GivenLesson {
+    fn given(&self, subagent: Option<&str>, context: &AgentContext, offer: &OfferedLesson) -> GivenLesson {
         let is_briefing = offer.step == 0 || context.briefed_by.as_ref() == Some(&offer.event);
         let similar = offer.searched_chars.is_some();
         let state = match &offer.trial {
@@ -231,9 +231,9 @@ impl Explainer {
         let (step, is_delivered) = session.request_about(&episode.id)?;
         let statement = || episode.steps.last().map_or_else(String::new, |step| brief(&step.observation));
         let (reason, lesson) = match episode.state {
-            State::Answered(id) => (Reason::Answered, Some(self.lesson_name(&id))),
-            State::Declined => (Reason::Declined, None),
-            State::Open => (if is_delivered { Reason::Unanswered } else { Reason::Undelivered }, None),
+            EpisodeState::Answered(id) => (Reason::Answered, Some(self.lesson_name(&id))),
+            EpisodeState::Declined => (Reason::Declined, None),
+            EpisodeState::Open => (if is_delivered { Reason::Unanswered } else { Reason::Undelivered }, None),
         };
         let subject = episode.error.as_ref().map_or_else(statement, |error| error.line.clone());
         Some(RequestReport { episode: episode.id.clone(), step, subject, reason, lesson })
@@ -251,16 +251,16 @@ impl Explainer {
             report.reason = session.decision(&key).unwrap_or(report.reason);
         }
         let about = episodes.iter().filter(|episode| episode.error.as_ref().is_some_and(|error| error.id == key));
-        let Some(episode) = about.max_by_key(|episode| (episode.state != State::Open, episode.at_ms)) else {
+        let Some(episode) = about.max_by_key(|episode| (episode.state != EpisodeState::Open, episode.at_ms)) else {
             return report;
         };
         match episode.state {
-            State::Answered(id) => {
+            EpisodeState::Answered(id) => {
                 report.reason = Reason::Answered;
                 report.lesson.get_or_insert_with(|| self.lesson_name(&id));
             }
-            State::Declined => report.reason = Reason::Declined,
-            State::Open => {
+            EpisodeState::Declined => report.reason = Reason::Declined,
+            EpisodeState::Open => {
                 let request = asked.iter().find(|request| request.episode == episode.id);
                 report.reason = request.map_or(report.reason, |request| request.reason);
                 report.episode = Some(episode.id.clone());
@@ -281,7 +281,7 @@ type Obstacle = (LessonId, SetAsideReason, String);
 fn stopped_matches(
     selector: &Selector<'_>,
     task: &str,
-    texts: &[(&str, Place)],
+    texts: &[(&str, TextOrigin)],
     only: Option<BankId>,
 ) -> Vec<Obstacle> {
     let stopped = selector.stopped_matches(task, texts).into_iter().filter_map(|candidate| {
@@ -292,14 +292,15 @@ fn stopped_matches(
 }
 
 /// The texts of a run in which phrases were looked for.
-fn trigger_texts<'a>(task: &'a str, steps: impl Iterator<Item = &'a Step>) -> Vec<(&'a str, Place)> {
-    let mut texts = vec![(task, Place::Prompt)];
+fn trigger_texts<'a>(task: &'a str, steps: impl Iterator<Item = &'a Step>) -> Vec<(&'a str, TextOrigin)> {
+    let mut texts = vec![(task, TextOrigin::Prompt)];
     for Step { action, observation, .. } in steps {
         if action == PROMPT_ACTION {
-            texts.push((observation, Place::Prompt));
+            texts.push((observation, TextOrigin::Prompt));
         } else {
-            let place = if Analysis::of(action, observation).has_failed() { Place::Failure } else { Place::Output };
-            texts.extend([(action.as_str(), Place::Command), (observation.as_str(), place)]);
+            let place =
+                if Analysis::of(action, observation).has_failed() { TextOrigin::Failure } else { TextOrigin::Output };
+            texts.extend([(action.as_str(), TextOrigin::Command), (observation.as_str(), place)]);
         }
     }
     texts

@@ -7,8 +7,8 @@ use super::{Conversations, end_report::EndReport, finished_runs::dialogue, logge
 use crate::{
     api::{ApiError, ApiResult},
     conversations::{
-        ending::{Ended, Ending, GRADE_WITHOUT_RUN},
-        event::Kind,
+        ending::{ConversationEnd, ConversationEnded, GRADE_WITHOUT_RUN},
+        event::EventKind,
         losses::DropCause,
         retention::Expiry,
     },
@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// What a recorded run needs to continue a conversation.
-pub(crate) struct Handover {
+pub(crate) struct ConversationHandover {
     pub bank: BankId,
     /// The name that its agent gave it.
     pub name: Option<String>,
@@ -34,12 +34,12 @@ impl Conversations {
     ///
     /// Without a judge, a labelled run goes to the configured model, or else to the extractor. Its fixes were learned and
     /// counted while it ran.
-    pub(crate) fn finish(&self, mut ending: Ending, models: Models) -> ApiResult<Ended> {
+    pub(crate) fn finish(&self, mut ending: ConversationEnd, models: Models) -> ApiResult<ConversationEnded> {
         // A bare outcome comes from the header of a model call, whose sender never sees this reply.
         let is_sender_waiting = ending.grade.is_some() || ending.correction.is_some();
         let grade = ending.take_grade()?;
-        let Ending { mut event, answer, .. } = ending;
-        if event.kind != Kind::SessionEnd {
+        let ConversationEnd { mut event, answer, .. } = ending;
+        if event.kind != EventKind::SessionEnd {
             return Err(ApiError::bad_request("the event must be a session-end"));
         }
         let mut answer = self.receipts.last_answer(&event.origin)?.or(answer);
@@ -69,9 +69,9 @@ impl Conversations {
     }
 
     /// Refuses the grade of a conversation that was never recorded. `doctor` reports it if its sender cannot be told.
-    fn end_unknown(&self, report: &EndReport, is_sender_waiting: bool) -> ApiResult<Ended> {
+    fn end_unknown(&self, report: &EndReport, is_sender_waiting: bool) -> ApiResult<ConversationEnded> {
         if !report.has_grade() && report.grade.correction.is_none() {
-            return Ok(Ended { warning: report.unread_correction(false), ..Ended::default() });
+            return Ok(ConversationEnded { warning: report.unread_correction(false), ..ConversationEnded::default() });
         }
         if !is_sender_waiting {
             self.recorder.losses.add_dropped(DropCause::Grade, 1);
@@ -80,15 +80,15 @@ impl Conversations {
     }
 
     /// `None` if the conversation is not stored. Creates the local bank if the continuation is its first use.
-    pub(crate) fn handover(&self, id: &str) -> ApiResult<Option<Handover>> {
-        let found = self.run_log.read(id, |session| -> ApiResult<Handover> {
+    pub(crate) fn handover(&self, id: &str) -> ApiResult<Option<ConversationHandover>> {
+        let found = self.run_log.read(id, |session| -> ApiResult<ConversationHandover> {
             let mut run = Run { task: session.task.clone(), ..dialogue(&self.run_log, session)? };
             if session.origin.unattended {
                 // The run log gives every conversation the domain of a coding agent.
                 run.domain.clear();
             }
             let open_call = run.steps.pop_if(|step| step.is_call() && session.answer.as_ref() == Some(&step.action));
-            Ok(Handover {
+            Ok(ConversationHandover {
                 bank: self.routing.target_bank(&session.origin)?,
                 name: given_name(&session.origin).map(String::from),
                 run,

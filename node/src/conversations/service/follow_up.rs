@@ -19,7 +19,7 @@ use crate::{
     api::ApiResult,
     conversations::{files, retention::Expiry},
     learning::{
-        episodes::{Deferred, Episodes},
+        episodes::{DeferredWrites, Episodes},
         run_log::RunLog,
         teaching::Teacher,
     },
@@ -36,7 +36,7 @@ const COMMIT_WAIT: Duration = Duration::from_millis(250);
 pub(super) struct FollowUp {
     /// `None` if there are only writes.
     pub conversation: Option<String>,
-    pub writes: Deferred,
+    pub writes: DeferredWrites,
     pub learning: Option<Learning>,
     /// The event's file in the spool, which stays until the run log is synced.
     pub spooled: Option<PathBuf>,

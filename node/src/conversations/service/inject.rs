@@ -8,17 +8,17 @@ use folklore_store::{example::Situation, sameness::identity};
 
 use super::{Routing, invitation, notice, preview::Preview, read_lesson};
 use crate::{
-    advisor::{Advice, Advisor, Briefing, CHARS_PER_TOKEN, Call, Occasion, own_calls},
+    advisor::{AdviceSearch, Advisor, BriefingAdvice, CHARS_PER_TOKEN, FinishedCall, Occasion, own_calls},
     api::{TimeMs, short_id},
     config::settings::HookSettings,
-    conversations::event::{CheckoutBelow, Event, Kind, Reply, Standby},
+    conversations::event::{CheckoutBelow, Event, EventKind, EventReply, Standby},
     learning::{
         episodes::trial::{ToolCall, Trial},
         ingest::Ingest,
         live_run::{LiveRuns, RunSetup},
         run_log::{
             origin::Origin,
-            session::{LogEntry, Offer, Session},
+            session::{LogEntry, OfferedLesson, Session},
         },
         teaching::Teacher,
     },
@@ -45,7 +45,7 @@ struct Draft<'a> {
     call: Option<&'a ToolCall<'a>>,
     /// What comes before the text of `reply`.
     fixed: FixedPart,
-    reply: Reply,
+    reply: EventReply,
     entries: Vec<LogEntry>,
     /// Says that lessons may be missing.
     note: Option<String>,
@@ -67,7 +67,7 @@ impl Injector {
         session: &Session,
         event: &Event,
         call: Option<&ToolCall<'_>>,
-    ) -> (Reply, Vec<LogEntry>) {
+    ) -> (EventReply, Vec<LogEntry>) {
         let mut draft = Draft::new(session, event, call);
         let context = session.context(event.subagent.as_deref());
         let mut audience = self.audience(session, self.live_runs.setup(&event.origin.run_id(), session), event);
@@ -76,21 +76,21 @@ impl Injector {
         let team = audience.bank.and_then(|bank| self.mailboxes.of_bank(&bank));
         let is_sandbox = !event.origin.unattended && team.as_ref().is_some_and(|team| team.settings.ci);
         let task = match &event.kind {
-            Kind::Prompt { text } | Kind::SubagentStart { text } => Some(text.as_str()),
-            Kind::Compacted => Some(session.task.as_str()),
+            EventKind::Prompt { text } | EventKind::SubagentStart { text } => Some(text.as_str()),
+            EventKind::Compacted => Some(session.task.as_str()),
             // The client had no event for the start, or its reply was lost.
-            Kind::Tool { .. } if event.subagent.is_some() || context.compacted => Some(""),
+            EventKind::Tool { .. } if event.subagent.is_some() || context.compacted => Some(""),
             // The reply to the prompt was late, or the prompt was queued or dropped.
-            Kind::Tool { .. } if is_sandbox || context.missed_briefing || !session.task.is_empty() => {
+            EventKind::Tool { .. } if is_sandbox || context.missed_briefing || !session.task.is_empty() => {
                 Some(session.task.as_str())
             }
-            Kind::Tool { .. } => None,
-            Kind::SessionStart | Kind::TurnEnd | Kind::SessionEnd => return Default::default(),
+            EventKind::Tool { .. } => None,
+            EventKind::SessionStart | EventKind::TurnEnd | EventKind::SessionEnd => return Default::default(),
         };
         if is_sandbox && let Some(bank) = audience.bank {
             self.retract_removed(&mut draft, bank);
         }
-        let is_prompt = matches!(event.kind, Kind::Prompt { .. });
+        let is_prompt = matches!(event.kind, EventKind::Prompt { .. });
         let mut briefing = None;
         if let Some(task) = task
             && context.briefed_by.is_none()
@@ -100,18 +100,19 @@ impl Injector {
                 draft.reply.standby =
                     Some(Standby { lessons: Vec::new(), revision: self.ingest.catalogue().revision() });
             }
-            briefing = Some((Briefing::Whole, task));
+            briefing = Some((BriefingAdvice::Whole, task));
         } else if event.has_new_agent {
             // The conversation's own tags may have no room for this agent's.
             audience.work.extend(event.work.iter().cloned());
-            briefing = Some((Briefing::Whole, if is_prompt { task.unwrap_or_default() } else { &session.task }));
+            briefing = Some((BriefingAdvice::Whole, if is_prompt { task.unwrap_or_default() } else { &session.task }));
         } else if let Some(team) = team
             && (is_prompt || is_sandbox)
         {
             // A daemon that has just started may brief before its first sync has ended.
             let arrived = team.arrived_since(TimeMs(session.began_ms));
             if !arrived.is_empty() {
-                briefing = Some((Briefing::Arrivals(arrived), if is_prompt { "" } else { task.unwrap_or_default() }));
+                briefing =
+                    Some((BriefingAdvice::Arrivals(arrived), if is_prompt { "" } else { task.unwrap_or_default() }));
             }
         }
         let mut authors = Vec::new();
@@ -125,7 +126,7 @@ impl Injector {
         if !session.is_control() {
             self.advise(&mut draft, audience, briefing);
         }
-        if let Kind::Prompt { text } = &event.kind {
+        if let EventKind::Prompt { text } = &event.kind {
             for author in authors {
                 self.ingest.library().templates.note(&author, text, self.ingest.now_ms());
             }
@@ -139,7 +140,7 @@ impl Injector {
     /// The advice for the first prompt of a session that is not recorded. The `audience` must be a preview's.
     pub(super) fn preview(&self, session: &Session, event: &Event, audience: Audience<'_>) -> Preview {
         let mut draft = Draft::new(session, event, None);
-        self.advise(&mut draft, audience, Some((Briefing::Whole, &session.task)));
+        self.advise(&mut draft, audience, Some((BriefingAdvice::Whole, &session.task)));
         let note = draft.note.take();
         let (reply, entries) = draft.finish();
         let mut given = Vec::new();
@@ -186,7 +187,7 @@ impl Injector {
         advisor
     }
 
-    /// Lets the lessons that [await their error](Offer::awaits_error) come again, if this call has failed with it.
+    /// Lets the lessons that [await their error](OfferedLesson::awaits_error) come again, if this call has failed with it.
     fn allow_reminders(&self, draft: &Draft<'_>, audience: &mut Audience<'_>) {
         let Some(call) = draft.call.filter(|call| call.analysis.as_failure().is_some()) else { return };
         for (identity, offer) in &draft.session.context(draft.event.subagent.as_deref()).offers {
@@ -233,7 +234,7 @@ impl Injector {
             }
             if !self.ingest.catalogue().assess(&offer.bank, &offer.lesson).is_some_and(|it| it.injectable(false)) {
                 ids.push(format!("[{}]", short_id(&offer.lesson.to_string())));
-                let offer = Offer { retracted_by: Some(event.id.clone()), ..offer.clone() };
+                let offer = OfferedLesson { retracted_by: Some(event.id.clone()), ..offer.clone() };
                 draft.entries.push(LogEntry::Offer { identity: identity.clone(), offer });
             }
         }
@@ -257,7 +258,7 @@ impl Injector {
     }
 
     /// Describes the conversation and its event to the advisor.
-    fn advise(&self, draft: &mut Draft<'_>, audience: Audience<'_>, briefing: Option<(Briefing, &str)>) {
+    fn advise(&self, draft: &mut Draft<'_>, audience: Audience<'_>, briefing: Option<(BriefingAdvice, &str)>) {
         let Draft { session, event, call, .. } = *draft;
         let subagent = event.subagent.as_deref();
         let context = session.context(subagent);
@@ -269,10 +270,10 @@ impl Injector {
         }
         advisor.is_own = &is_own;
         let prompt = match &event.kind {
-            Kind::Prompt { text } | Kind::SubagentStart { text } => Some(text.as_str()),
+            EventKind::Prompt { text } | EventKind::SubagentStart { text } => Some(text.as_str()),
             _ => None,
         };
-        let call = call.map(|call| Call {
+        let call = call.map(|call| FinishedCall {
             action: call.action,
             observation: call.observation,
             failure: call.analysis.as_failure(),
@@ -297,7 +298,7 @@ impl Injector {
             let disputed = advisor.selector().disputed(errors);
             for fix in disputed.iter().filter(|it| !offers.contains_key(&identity(&it.lesson))) {
                 let trial = Trial::start(fix.lesson.fields(), draft.session.steps, call);
-                draft.offer(fix, Offer { withheld: true, ..draft.new_offer(fix, Some(trial)) });
+                draft.offer(fix, OfferedLesson { withheld: true, ..draft.new_offer(fix, Some(trial)) });
             }
         }
         for advice in advisor.advise(occasion) {
@@ -308,7 +309,11 @@ impl Injector {
         }
     }
 
-    fn add_advice(&self, draft: &mut Draft<'_>, Advice { fixed, text, selection, is_for_failure, .. }: &Advice) {
+    fn add_advice(
+        &self,
+        draft: &mut Draft<'_>,
+        AdviceSearch { fixed, text, selection, is_for_failure, .. }: &AdviceSearch,
+    ) {
         draft.fixed.append(fixed);
         if let Some(standby) = &mut draft.reply.standby {
             let given = selection.injected.iter().map(|it| it.lesson.id()).filter(|id| selection.fixed.contains(id));
@@ -328,7 +333,7 @@ impl Injector {
             let searched_chars = selection.is_by_similarity.then(|| compact::size(candidate.lesson.fields()));
             let awaits_error = !is_for_failure && package_of(&candidate.lesson).is_some();
             let offer = draft.new_offer(candidate, Some(trial.unwrap_or(Trial::Waiting)));
-            draft.offer(candidate, Offer { phrase, searched_chars, awaits_error, ..offer });
+            draft.offer(candidate, OfferedLesson { phrase, searched_chars, awaits_error, ..offer });
             draft.reply.notices.push(notice("recalled", &candidate.lesson));
             draft.reply.needs.extend(needs(&candidate.lesson));
         }
@@ -342,7 +347,7 @@ impl Injector {
         }
     }
 
-    fn announce_held(&self, draft: &mut Draft<'_>, advice: &Advice) {
+    fn announce_held(&self, draft: &mut Draft<'_>, advice: &AdviceSearch) {
         for (candidate, danger) in &advice.selection.held {
             if self.is_news(draft, candidate) {
                 // Without the title, which states the fix: some agents can read these lines.
@@ -371,7 +376,7 @@ impl Injector {
     ///
     /// The step is still recorded in the conversation of that folder, so nothing is learned for these projects' teams.
     /// `advisor` begins with the audience of the conversation's own project.
-    fn answer_checkouts(&self, draft: &mut Draft<'_>, advisor: &mut Advisor<'_>, call: Option<Call<'_>>) {
+    fn answer_checkouts(&self, draft: &mut Draft<'_>, advisor: &mut Advisor<'_>, call: Option<FinishedCall<'_>>) {
         let Draft { session, event, .. } = *draft;
         let own_bank = advisor.audience.bank;
         for CheckoutBelow { project, aliases, files } in event.checkouts.iter().cloned() {
@@ -383,7 +388,7 @@ impl Injector {
             advisor.audience.projects = origin.projects();
             advisor.audience.shared_projects = shared_tags(&origin.project, &origin.aliases);
             let is_briefed = self.has_lessons_of(draft, &advisor.audience.projects);
-            let briefing = if is_briefed { None } else { Some((Briefing::Project, session.task.as_str())) };
+            let briefing = if is_briefed { None } else { Some((BriefingAdvice::Project, session.task.as_str())) };
             self.consult(
                 draft,
                 advisor,
@@ -409,13 +414,13 @@ impl<'a> Draft<'a> {
             event,
             call,
             fixed: FixedPart::default(),
-            reply: Reply::default(),
+            reply: EventReply::default(),
             entries: Vec::new(),
             note: None,
         }
     }
 
-    fn finish(self) -> (Reply, Vec<LogEntry>) {
+    fn finish(self) -> (EventReply, Vec<LogEntry>) {
         let Self { fixed, mut reply, entries, .. } = self;
         if !fixed.is_empty() {
             reply.context = fixed.followed_by(reply.context.as_deref());
@@ -428,7 +433,7 @@ impl<'a> Draft<'a> {
     fn add_examples(&mut self, advisor: &Advisor<'_>) {
         let Self { session, event, call, .. } = *self;
         let is_step =
-            matches!(event.kind, Kind::Prompt { .. }) || call.is_some_and(|it| it.analysis.as_failure().is_none());
+            matches!(event.kind, EventKind::Prompt { .. }) || call.is_some_and(|it| it.analysis.as_failure().is_none());
         let is_main = event.subagent.is_none() || event.origin.unattended;
         if !is_step || !is_main || event.not_latest || !advisor.may_find_examples() {
             return;
@@ -453,11 +458,11 @@ impl<'a> Draft<'a> {
         self.reply.context = Some(earlier.map_or(text.to_owned(), |earlier| format!("{earlier}\n{text}")));
     }
 
-    fn new_offer(&self, candidate: &Candidate, trial: Option<Trial>) -> Offer {
-        Offer::new(candidate.lesson.id(), candidate.bank, &self.event.id, self.session.steps, trial)
+    fn new_offer(&self, candidate: &Candidate, trial: Option<Trial>) -> OfferedLesson {
+        OfferedLesson::new(candidate.lesson.id(), candidate.bank, &self.event.id, self.session.steps, trial)
     }
 
-    fn offer(&mut self, candidate: &Candidate, offer: Offer) {
+    fn offer(&mut self, candidate: &Candidate, offer: OfferedLesson) {
         self.entries.push(LogEntry::Offer { identity: identity(&candidate.lesson), offer });
     }
 }

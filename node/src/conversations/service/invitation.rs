@@ -1,8 +1,8 @@
 //! Invites the agent to record what it finds out, and to say which lessons mattered. Code can tell neither.
 
 use crate::{
-    conversations::event::{Event, Kind},
-    learning::run_log::session::{LogEntry, Offer, Session},
+    conversations::event::{Event, EventKind},
+    learning::run_log::session::{LogEntry, OfferedLesson, Session},
     recall::Library,
 };
 
@@ -33,7 +33,8 @@ pub(super) fn report_request(
     if session.origin.unattended || event.subagent.is_some() {
         return None;
     }
-    let is_reportable = |offer: &Offer| offer.was_injected() && !offer.compacted && library.takes_reports(&offer.bank);
+    let is_reportable =
+        |offer: &OfferedLesson| offer.was_injected() && !offer.compacted && library.takes_reports(&offer.bank);
     let brings_one = entries.iter().any(|entry| matches!(entry, LogEntry::Offer { offer, .. } if is_reportable(offer)));
     let context = session.context(None);
     // An agent that was briefed in plan mode has not been asked for anything yet.
@@ -53,7 +54,7 @@ pub(super) fn due(session: &Session, event: &Event, entries: &[LogEntry]) -> Opt
     let is_briefed = context.briefed_by.is_some() || entries.iter().any(|it| matches!(it, LogEntry::Briefed { .. }));
     match context.invitations.as_slice() {
         // Without a prompt, the conversation has not been briefed either.
-        [] if matches!(event.kind, Kind::Tool { .. }) && !is_briefed && !context.compacted => None,
+        [] if matches!(event.kind, EventKind::Tool { .. }) && !is_briefed && !context.compacted => None,
         [] => Some(INVITATION),
         [earlier @ .., last] => {
             let pause = REMINDER_STEPS << earlier.len().min(16);
@@ -67,16 +68,16 @@ mod tests {
     use super::*;
     use crate::learning::run_log::origin::Origin;
 
-    fn event(kind: Kind) -> Event {
+    fn event(kind: EventKind) -> Event {
         Event::new("event".into(), Origin::default(), kind)
     }
 
     fn prompt() -> Event {
-        event(Kind::Prompt { text: "Fix the build.".into() })
+        event(EventKind::Prompt { text: "Fix the build.".into() })
     }
 
     fn call() -> Event {
-        event(Kind::Tool { action: "make".into(), observation: String::new() })
+        event(EventKind::Tool { action: "make".into(), observation: String::new() })
     }
 
     #[test]

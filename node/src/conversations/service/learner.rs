@@ -23,7 +23,7 @@ use crate::{
             session::{LogEntry, Session},
         },
         teaching::Teacher,
-        writer::{CapturedRun, ConversationCases, JobInput, LessonWriter, Source},
+        writer::{CapturedRun, CaseSource, ConversationCases, JobInput, LessonWriter},
     },
     privacy::run_policy::RunPolicy,
     sharing::mailbox::Mailboxes,
@@ -192,7 +192,7 @@ impl Learner {
         let is_private = self.run_log.has_left_its_project(&session.origin)?;
         let bank = if is_private { self.routing.local_bank() } else { self.routing.target_bank(&session.origin)? };
         let policy = RunPolicy::of_conversation(session.projects(), is_private, session.origin.unattended);
-        let source = Source {
+        let source = CaseSource {
             session: session.origin.session.clone(),
             drops_personal: session.origin.confined,
             is_control: session.is_control(),
@@ -201,7 +201,7 @@ impl Learner {
             instructions: session.instructions.clone(),
             unreported: unreported(session),
             work: session.work.clone(),
-            ..Source::new(id.to_owned(), session.origin.agent.clone(), bank, policy, session.began_ms)
+            ..CaseSource::new(id.to_owned(), session.origin.agent.clone(), bank, policy, session.began_ms)
         };
         let grade = session.outcome.unwrap_or(Outcome::Unknown).into();
         let mut input = JobInput::new(source, grade, session.transcript(last_words));

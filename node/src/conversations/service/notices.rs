@@ -12,7 +12,7 @@ use super::{Routing, is_awaited, logged, notice, read_lesson};
 use crate::{
     api::{ApiResult, short_id},
     conversations::{
-        event::{Event, Kind},
+        event::{Event, EventKind},
         outages::Outages,
     },
     learning::{
@@ -68,7 +68,8 @@ impl Notices {
                 learned.push(id);
             }
         }
-        let is_watched = event.subagent.is_none() && (matches!(event.kind, Kind::Prompt { .. }) || !learned.is_empty());
+        let is_watched =
+            event.subagent.is_none() && (matches!(event.kind, EventKind::Prompt { .. }) || !learned.is_empty());
         let outage = if is_watched { self.outage_notice(session, event) } else { None };
         let mut notices = Vec::new();
         let mut entries = Vec::new();
@@ -124,7 +125,7 @@ impl Notices {
     /// The notice about shared rules, if it is due with the reply to `event`. The banks are searched once after each start.
     fn shared_rules_notice(&self, event: &Event) -> ApiResult<Option<String>> {
         let is_user = !event.origin.unattended && !event.origin.confined && event.subagent.is_none();
-        if !is_user || !matches!(event.kind, Kind::Prompt { .. }) {
+        if !is_user || !matches!(event.kind, EventKind::Prompt { .. }) {
             return Ok(None);
         }
         let store = self.ingest.store();

@@ -6,14 +6,14 @@ use super::Conversations;
 use crate::{
     advisor::Advisor,
     api::ApiResult,
-    conversations::event::{Event, Kind},
+    conversations::event::{Event, EventKind},
     learning::run_log::{origin::Origin, session::Session},
     privacy::{
         run_policy::RunKind,
-        sanitize::{GATEWAY_AGENT, OperatorText, resolve_references},
+        sanitize::{GATEWAY_AGENT, PromptAndTools, resolve_references},
     },
-    prompts::Parts,
-    recall::{Audience, agent_setups::Setup, kind_of_work::added_tags},
+    prompts::PromptParts,
+    recall::{Audience, agent_setups::AgentSetup, kind_of_work::added_tags},
     scope::ToolFingerprints,
 };
 
@@ -28,7 +28,7 @@ pub(crate) struct NextConversation {
     pub tools: Vec<String>,
     /// `None` if its agent has not run at this site.
     pub offered: Option<ToolFingerprints>,
-    pub operator: Option<OperatorText>,
+    pub operator: Option<PromptAndTools>,
 }
 
 /// The reply to a first prompt, without the invitation to teach.
@@ -44,7 +44,7 @@ pub(crate) struct Preview {
 
 impl NextConversation {
     /// One that comes through a gateway.
-    pub fn of_agent(project: &str, Setup { bank, confined, work, tools }: Setup) -> Self {
+    pub fn of_agent(project: &str, AgentSetup { bank, confined, work, tools }: AgentSetup) -> Self {
         let origin = Origin {
             agent: GATEWAY_AGENT.into(),
             project: project.to_owned(),
@@ -86,8 +86,8 @@ impl Conversations {
         let mut origin = next.origin.clone();
         origin.session = "preview".into();
         self.routing.route_to_team(&mut origin);
-        let text = if origin.kind() == RunKind::Gateway { Parts::of(task).task() } else { task.to_owned() };
-        let mut event = Event::relayed("preview".into(), origin, Kind::Prompt { text });
+        let text = if origin.kind() == RunKind::Gateway { PromptParts::of(task).task() } else { task.to_owned() };
+        let mut event = Event::relayed("preview".into(), origin, EventKind::Prompt { text });
         event.tools.clone_from(&next.tools);
         event.has_tools = match &next.operator {
             Some(operator) => operator.has_tools(),
@@ -103,7 +103,7 @@ impl Conversations {
         event.redact();
         let mut session = Session::new(event.origin.clone(), self.ingest.now_ms(), None);
         session.work = added_tags(&[], &next.work);
-        if let Kind::Prompt { text } = &event.kind {
+        if let EventKind::Prompt { text } = &event.kind {
             session.task.clone_from(text);
         }
         Ok((session, event))
@@ -115,11 +115,11 @@ impl Conversations {
     }
 
     /// Remembers the setup of a gateway's conversation for previews. Only an event that is awaited lists its tools.
-    pub(super) fn note_setup(&self, event: &Event, operator: OperatorText) {
+    pub(super) fn note_setup(&self, event: &Event, operator: PromptAndTools) {
         if event.origin.kind() != RunKind::Gateway || !event.urgent {
             return;
         }
-        let setup = Setup {
+        let setup = AgentSetup {
             bank: self.routing.chosen_bank(&event.origin).ok().flatten().map(|bank| bank.id.to_string()),
             confined: event.origin.confined,
             work: event.work.clone(),

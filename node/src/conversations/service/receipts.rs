@@ -11,7 +11,7 @@ use super::{Counters, Recorder, Routing, logged, read_lesson, record::append};
 use crate::{
     api::{ApiError, ApiResult},
     conversations::{
-        event::{Event, Kind, Reply, redacted_action},
+        event::{Event, EventKind, EventReply, redacted_action},
         receipts::{
             MAX_CALL_BYTES, MAX_CALLS, MAX_KEYS, ModelReply, Quotation, Receipt, ReceiptLog, ReceiptSearch,
             ReportedTurn, text_id,
@@ -106,7 +106,7 @@ impl Receipts {
 
     /// The model's latest reply in a named run, unless a step has followed it.
     pub(crate) fn last_answer(&self, origin: &Origin) -> ApiResult<Option<String>> {
-        let id = self.as_recorded(Event::new(String::new(), origin.clone(), Kind::TurnEnd)).origin.run_id();
+        let id = self.as_recorded(Event::new(String::new(), origin.clone(), EventKind::TurnEnd)).origin.run_id();
         self.run_log.with(&id, |file| Ok(file.session().answer.clone()))
     }
 
@@ -220,7 +220,7 @@ impl Receipts {
     }
 
     /// Stores the text of a reply to a gateway, and gives the reply its id. `entries` are those of the reply.
-    pub(super) fn keep_context(&self, event: &Event, reply: &mut Reply, entries: &[LogEntry]) {
+    pub(super) fn keep_context(&self, event: &Event, reply: &mut EventReply, entries: &[LogEntry]) {
         if event.origin.kind() != RunKind::Gateway {
             return;
         }
@@ -270,5 +270,5 @@ pub(super) fn event_of(scope: &Event, receipt: &Receipt) -> Event {
         project: receipt.project.clone(),
         ..scope.origin.clone()
     };
-    Event { subagent: receipt.subagent.clone(), ..Event::new(String::new(), origin, Kind::TurnEnd) }
+    Event { subagent: receipt.subagent.clone(), ..Event::new(String::new(), origin, EventKind::TurnEnd) }
 }

@@ -17,18 +17,18 @@ use crate::{
     api::{ApiResult, Reason, script_id_in},
     config::settings::HookSettings,
     conversations::{
-        event::{Event, Kind},
+        event::{Event, EventKind},
         losses::Losses,
         spool::{Spool, Spooled},
     },
     learning::{
-        episodes::{Deferred, Episodes, MAX_REQUESTS, StepContext, Watch, trial::ToolCall},
+        episodes::{DeferredWrites, Episodes, MAX_REQUESTS, StepContext, Watch, trial::ToolCall},
         ingest::Ingest,
         live_run::{LiveRuns, StepFacts},
         run_log::{
             RunFile, RunLog,
             origin::Origin,
-            session::{LogEntry, Offer, PROMPT_ACTION, Session},
+            session::{LogEntry, OfferedLesson, PROMPT_ACTION, Session},
         },
         teaching::Teacher,
         writer::LessonWriter,
@@ -58,7 +58,7 @@ impl Recorder {
     pub(super) fn record(&self, file: &mut RunFile, event: &Event, call: Option<&ToolCall<'_>>) -> ApiResult<FollowUp> {
         let conversation = event.origin.run_id();
         let mut follow_up = FollowUp::of(conversation.clone());
-        if !matches!(event.kind, Kind::SessionStart | Kind::TurnEnd | Kind::SessionEnd) {
+        if !matches!(event.kind, EventKind::SessionStart | EventKind::TurnEnd | EventKind::SessionEnd) {
             self.begin(file, &event.origin, &follow_up.writes)?;
         }
         self.live_runs.in_file(&conversation, file).save_setup()?;
@@ -75,19 +75,19 @@ impl Recorder {
             append(file, event, vec![LogEntry::Outcome { outcome }])?;
         }
         match &event.kind {
-            Kind::TurnEnd => follow_up.learning = Some(Learning::Turn),
-            Kind::SessionEnd => follow_up.learning = Some(Learning::End),
+            EventKind::TurnEnd => follow_up.learning = Some(Learning::Turn),
+            EventKind::SessionEnd => follow_up.learning = Some(Learning::End),
             _ if file.session().has_recorded(&event.id) => {}
-            Kind::SessionStart | Kind::SubagentStart { .. } => {}
-            Kind::Compacted => append(file, event, vec![LogEntry::Compacted])?,
-            Kind::Prompt { text } => {
+            EventKind::SessionStart | EventKind::SubagentStart { .. } => {}
+            EventKind::Compacted => append(file, event, vec![LogEntry::Compacted])?,
+            EventKind::Prompt { text } => {
                 let observation =
                     event.attachments.map_or_else(|| text.clone(), |hash| Hidden::with_attachments(text, hash));
                 let mut step = Step { action: PROMPT_ACTION.into(), observation, ..Step::default() };
                 self.admit(file, event, &mut step)?;
                 follow_up.learning = self.record_step(file, event, step, None, &[], &follow_up.writes)?;
             }
-            Kind::Tool { action, observation } => {
+            EventKind::Tool { action, observation } => {
                 let mut step = Step { action: action.clone(), observation: observation.clone(), ..Step::default() };
                 let inner_calls = self.admit(file, event, &mut step)?;
                 if let Some(approver) = event.rejected_by.filter(|_| !event.inherited) {
@@ -103,7 +103,7 @@ impl Recorder {
                 self.examine_inner_calls(file, &inner_calls, &mut follow_up)?;
             }
         }
-        if let Kind::Tool { observation, .. } = &event.kind
+        if let EventKind::Tool { observation, .. } = &event.kind
             && !event.inherited
         {
             self.ingest.library().scripts.inner_steps.release(observation);
@@ -113,7 +113,7 @@ impl Recorder {
 
     /// Passes an event's step through its run, and returns the calls of its script.
     fn admit(&self, file: &mut RunFile, event: &Event, step: &mut Step) -> ApiResult<Vec<Step>> {
-        let is_own_call = matches!(event.kind, Kind::Tool { .. }) && !event.inherited;
+        let is_own_call = matches!(event.kind, EventKind::Tool { .. }) && !event.inherited;
         let has_script = is_own_call && script_id_in(&step.observation).is_some();
         let key = has_script.then(|| self.routing.run_key(file.session()));
         let facts = StepFacts {
@@ -130,7 +130,7 @@ impl Recorder {
     fn inner_events(&self, session: &Session, event: &Event, calls: Vec<Step>) -> Vec<Event> {
         let mut events = Vec::new();
         for (n, Step { action, observation, .. }) in (session.steps.saturating_add(2)..=u32::MAX).zip(calls) {
-            let mut inner = Event::new(event.id.clone(), event.origin.clone(), Kind::Tool { action, observation });
+            let mut inner = Event::new(event.id.clone(), event.origin.clone(), EventKind::Tool { action, observation });
             inner.subagent.clone_from(&event.subagent);
             inner.inner_step = Some(n);
             self.routing.prepare_for_examples(&mut inner);
@@ -162,7 +162,7 @@ impl Recorder {
         step: Step,
         call: Option<&ToolCall<'_>>,
         inner_calls: &[Event],
-        writes: &Deferred,
+        writes: &DeferredWrites,
     ) -> ApiResult<Option<Learning>> {
         if call.is_some() && !event.hidden_hosts.is_empty() {
             let bank = self.routing.bank_of(&event.origin);
@@ -227,13 +227,13 @@ impl Recorder {
         event: &Event,
         watch: &Watch,
         progress: &Progress,
-        writes: &Deferred,
+        writes: &DeferredWrites,
     ) -> Vec<LogEntry> {
         let subagent = event.subagent.as_deref();
         let conversation = event.origin.run_id();
         let bar = bar_to_asking(self.settings.ask, session);
         // The prompt of a subagent is another model's, not the user's.
-        let is_subagents_prompt = subagent.is_some() && matches!(event.kind, Kind::Prompt { .. });
+        let is_subagents_prompt = subagent.is_some() && matches!(event.kind, EventKind::Prompt { .. });
         let mut entries = Vec::new();
         let mut unasked = |error: &str, reason| {
             let reason = if reason == Reason::OtherRequest { bar.unwrap_or(reason) } else { reason };
@@ -272,7 +272,7 @@ impl Recorder {
         event: &Event,
         step: Step,
         call: Option<&ToolCall<'_>>,
-        writes: &Deferred,
+        writes: &DeferredWrites,
     ) -> Vec<LogEntry> {
         let id = event.id.clone();
         let at_ms = self.ingest.now_ms();
@@ -312,7 +312,7 @@ impl Recorder {
     }
 
     /// Creates the file of a new conversation, which fixes its group.
-    fn begin(&self, file: &mut RunFile, origin: &Origin, writes: &Deferred) -> ApiResult<()> {
+    fn begin(&self, file: &mut RunFile, origin: &Origin, writes: &DeferredWrites) -> ApiResult<()> {
         if !file.exists() {
             file.create(self.new_session(origin).into())?;
             if let Some(save) = self.counters.save_counts(file.session(), false) {
@@ -323,10 +323,17 @@ impl Recorder {
     }
 
     /// Advances the trials of an agent's lessons, and adds their verdicts to `writes`.
-    fn rate(&self, session: &Session, event: &Event, n: u32, call: &ToolCall<'_>, writes: &Deferred) -> Vec<LogEntry> {
+    fn rate(
+        &self,
+        session: &Session,
+        event: &Event,
+        n: u32,
+        call: &ToolCall<'_>,
+        writes: &DeferredWrites,
+    ) -> Vec<LogEntry> {
         let context = session.context(event.subagent.as_deref());
         let projects = session.projects();
-        let advance = |(identity, offer): (&String, &Offer)| {
+        let advance = |(identity, offer): (&String, &OfferedLesson)| {
             let trial = self.episodes.advance(
                 &projects,
                 offer.trial.as_ref()?,
@@ -334,8 +341,8 @@ impl Recorder {
                 n,
                 call,
             )?;
-            let offer = Offer { trial: Some(trial), ..offer.clone() };
-            let Offer { bank, lesson, .. } = offer;
+            let offer = OfferedLesson { trial: Some(trial), ..offer.clone() };
+            let OfferedLesson { bank, lesson, .. } = offer;
             if let Some(verdict) = offer.verdict()
                 && self.ingest.library().is_of_environment(&lesson, session.origin.environment())
             {
@@ -398,7 +405,7 @@ impl Recorder {
                 let is_new = !file.session().has_recorded(&spooled.event.id);
                 let mut follow_up = self.record_queued(file, &spooled)?;
                 // A gateway sends the system prompt with a user's prompt, but never spools it.
-                if is_new && origin.unattended && matches!(kind, Kind::Prompt { .. }) {
+                if is_new && origin.unattended && matches!(kind, EventKind::Prompt { .. }) {
                     self.ingest.redaction().note_lost_prompt(self.routing.bank_of(origin));
                 }
                 follow_up.spooled = Some(path.to_owned());
@@ -420,7 +427,7 @@ impl Recorder {
         Spooled { event, reply_lost }: &Spooled,
     ) -> ApiResult<FollowUp> {
         let follow_up = self.record(file, event, tool_call(event).as_ref())?;
-        if *reply_lost && !event.unawaited && file.exists() && event.kind != Kind::SessionEnd {
+        if *reply_lost && !event.unawaited && file.exists() && event.kind != EventKind::SessionEnd {
             self.take_back_reply(file, event)?;
         }
         Ok(follow_up)
@@ -431,7 +438,7 @@ impl Recorder {
         let subagent = event.subagent.as_deref();
         let context = file.session().context(subagent);
         let asks_for_briefing =
-            matches!(event.kind, Kind::Prompt { .. } | Kind::SubagentStart { .. } | Kind::Compacted);
+            matches!(event.kind, EventKind::Prompt { .. } | EventKind::SubagentStart { .. } | EventKind::Compacted);
         let was_briefing = context.briefed_by.as_ref().map_or(asks_for_briefing, |by| *by == event.id);
         let is_first_miss = was_briefing && !context.missed_briefing && !file.session().is_reply_lost(&event.id);
         self.teacher.announce_later(file.session().announced_by(&event.id))?;
@@ -454,7 +461,7 @@ impl Recorder {
 }
 
 fn inner_entry(event: &Event) -> Option<LogEntry> {
-    let Kind::Tool { action, observation } = event.kind.clone() else { return None };
+    let EventKind::Tool { action, observation } = event.kind.clone() else { return None };
     Some(LogEntry::InnerStep { n: event.inner_step?, action, observation })
 }
 

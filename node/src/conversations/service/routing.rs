@@ -8,14 +8,14 @@ use folklore_store::storage::bank::BankInfo;
 use crate::{
     api::{ApiError, ApiResult, LOCAL_BANK, OtherBanks},
     banks::engine::local_bank,
-    conversations::event::{Event, Kind},
+    conversations::event::{Event, EventKind},
     learning::{
         ingest::Ingest,
         run_log::{origin::Origin, session::Session},
     },
     privacy::sanitize::altered,
     recall::Audience,
-    sharing::mailbox::{Link, Mailboxes},
+    sharing::mailbox::{MailboxLink, Mailboxes},
     stats::run_ledger::RunKey,
     workspace::project,
 };
@@ -37,7 +37,7 @@ pub(crate) struct Routing {
 impl Routing {
     /// Joining a project's team overrides the bank that the hooks were installed with, but not a gateway's, whose
     /// callers name their projects. Returns the team's mailbox.
-    pub(super) fn route_to_team(&self, origin: &mut Origin) -> Option<Arc<Link>> {
+    pub(super) fn route_to_team(&self, origin: &mut Origin) -> Option<Arc<MailboxLink>> {
         // Tags are scanned for secrets, which every event would otherwise pay for.
         if origin.confined || origin.is_mixed() || self.mailboxes.all().is_empty() {
             return None;
@@ -114,7 +114,7 @@ impl Routing {
             event.attachments = None;
         }
         let mut texts = Vec::from_iter(&mut event.said);
-        if let Kind::Tool { action, observation } = &mut event.kind {
+        if let EventKind::Tool { action, observation } = &mut event.kind {
             texts.extend([action, observation]);
         }
         for text in texts {

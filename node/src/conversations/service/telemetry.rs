@@ -24,7 +24,7 @@ use crate::{
     api::{ApiError, ApiResult, TimeMs, script_id_in},
     conversations::{
         aliases::{Alias, RunAliases},
-        event::{Event, Kind, redacted_action},
+        event::{Event, EventKind, redacted_action},
         files,
         run_names::NameHash,
         traces::{StoreError, WaitingTrace, WaitingTraces},
@@ -38,7 +38,7 @@ use crate::{
             session::{LogEntry, Session},
         },
     },
-    privacy::sanitize::OperatorText,
+    privacy::sanitize::PromptAndTools,
     stats::cost::reported_turn,
     timing,
 };
@@ -153,7 +153,7 @@ impl Telemetry {
         let conversation = origin.run_id();
         let mut calls = self.traces.calls_set_aside(&origin.session);
         calls.extend(trace.model_calls());
-        let work = match OperatorText::with_agent_name(None, trace.agent_name()) {
+        let work = match PromptAndTools::with_agent_name(None, trace.agent_name()) {
             Some(operator) => {
                 self.ingest.library().agents.identify_logged(&operator, &conversation, self.ingest.now_ms())
             }
@@ -187,10 +187,10 @@ impl Telemetry {
             event.work.clone_from(&work);
             self.routing.prepare_for_examples(&mut event);
             event.redact();
-            if event.kind == Kind::SessionEnd {
+            if event.kind == EventKind::SessionEnd {
                 self.record_answer(&conversation, &event)?;
                 if !may_end {
-                    event.kind = Kind::TurnEnd;
+                    event.kind = EventKind::TurnEnd;
                 }
             }
             let call = tool_call(&event);
@@ -283,7 +283,7 @@ fn new_events(origin: &Origin, session: &Session, run: Run, has_conversation_key
         }
     }
     // Without an answer the conversation may go on in another trace. If it does not, the idle timeout ends it.
-    events.push("end".into(), if has_answer { Kind::SessionEnd } else { Kind::TurnEnd });
+    events.push("end".into(), if has_answer { EventKind::SessionEnd } else { EventKind::TurnEnd });
     events.events
 }
 
@@ -353,17 +353,17 @@ impl<'a> EventList<'a> {
 
     fn prompt(&mut self, text: String) {
         if !text.is_empty() {
-            self.push_if_new(prompt_hash(&text), result_hash(""), Kind::Prompt { text });
+            self.push_if_new(prompt_hash(&text), result_hash(""), EventKind::Prompt { text });
         }
     }
 
     fn call(&mut self, step: Step) {
         let action = short_hash(&["call", &step.action]);
         let result = result_hash(&step.observation);
-        self.push_if_new(action, result, Kind::Tool { action: step.action, observation: step.observation });
+        self.push_if_new(action, result, EventKind::Tool { action: step.action, observation: step.observation });
     }
 
-    fn push_if_new(&mut self, action: String, result: String, kind: Kind) {
+    fn push_if_new(&mut self, action: String, result: String, kind: EventKind) {
         let id = EventId { action, result, number: self.last_number.saturating_add(1) };
         match self.unmatched.get_mut(&id.identity(self.repeats_history)) {
             Some(count) if *count > 0 => {
@@ -377,7 +377,7 @@ impl<'a> EventList<'a> {
         }
     }
 
-    fn push(&mut self, id: String, kind: Kind) {
+    fn push(&mut self, id: String, kind: EventKind) {
         let mut event = Event::new(id, self.origin.clone(), kind);
         event.said = std::mem::take(&mut self.said);
         self.events.push(event);
@@ -407,8 +407,8 @@ mod tests {
         for Event { id, kind, .. } in new_events(&Origin::default(), session, run, has_conversation_key) {
             assert!(!session.has_recorded(&id), "{id}");
             match kind {
-                Kind::Prompt { text } => session.apply(LogEntry::Task { event: id, at_ms: 0, text }),
-                Kind::Tool { action, observation } => {
+                EventKind::Prompt { text } => session.apply(LogEntry::Task { event: id, at_ms: 0, text }),
+                EventKind::Tool { action, observation } => {
                     results.push(observation.clone());
                     let n = session.steps + 1;
                     session.apply(LogEntry::Step { event: id, at_ms: 0, n, action, observation, is_parallel: false });

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use super::{Conversations, tool_call};
 use crate::{
     api::ApiResult,
-    conversations::event::{Event, Kind, Reply},
+    conversations::event::{Event, EventKind, EventReply},
     learning::run_log::session::{LogEntry, Session},
 };
 
@@ -40,7 +40,7 @@ impl UnrecordedSessions {
 
 impl Conversations {
     /// The reply to an event that is [not to be recorded](Event::advice_only).
-    pub(super) fn advise(&self, mut event: Event) -> ApiResult<Reply> {
+    pub(super) fn advise(&self, mut event: Event) -> ApiResult<EventReply> {
         if event.origin.confined {
             self.routing.chosen_bank(&event.origin)?;
         }
@@ -57,7 +57,7 @@ impl Conversations {
         }
         let is_briefed = session.context(event.subagent.as_deref()).briefed_by.is_some();
         match &event.kind {
-            Kind::Prompt { text } if !is_briefed => session.task.clone_from(text),
+            EventKind::Prompt { text } if !is_briefed => session.task.clone_from(text),
             // Examples for a later step depend on the steps before it.
             _ => event.not_latest = true,
         }
@@ -95,7 +95,7 @@ fn preceding_entries(session: &Session, event: &Event) -> Vec<LogEntry> {
     let tags = event.work.iter().filter(|tag| !session.work.contains(tag));
     let mut entries: Vec<_> = tags.map(|tag| LogEntry::Work { tag: tag.clone() }).collect();
     entries.push(LogEntry::ReplyLost { event: event.id.clone() });
-    if event.kind == Kind::Compacted {
+    if event.kind == EventKind::Compacted {
         entries.push(LogEntry::Compacted);
     }
     entries

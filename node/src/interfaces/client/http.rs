@@ -42,14 +42,14 @@ struct Liveness {
 
 /// Why a call failed. [`Client::explain`] words it for the user.
 #[derive(Debug)]
-pub(crate) enum CallError {
+pub(crate) enum DaemonCallError {
     Transport(reqwest::Error),
     Unresponsive,
     /// The daemon's error, or `None` if the response is not a daemon's, such as a proxy's error page.
     Status(StatusCode, Option<ApiError>),
 }
 
-impl CallError {
+impl DaemonCallError {
     /// The message of a daemon that has taken the request and then failed, as on a full disk.
     pub fn daemon_failure(&self) -> Option<&str> {
         match self {
@@ -169,7 +169,11 @@ impl Client {
     }
 
     /// Posts without a timeout, for a caller that has its own deadline and handles each kind of failure.
-    pub async fn try_post<T: DeserializeOwned>(&self, route: &str, body: &impl Serialize) -> Result<T, CallError> {
+    pub async fn try_post<T: DeserializeOwned>(
+        &self,
+        route: &str,
+        body: &impl Serialize,
+    ) -> Result<T, DaemonCallError> {
         self.exchange(self.request(Method::POST, route).json(body)).await
     }
 
@@ -179,17 +183,17 @@ impl Client {
         route: &str,
         body: &impl Serialize,
         (name, value): (&str, String),
-    ) -> Result<T, CallError> {
+    ) -> Result<T, DaemonCallError> {
         self.exchange(self.request(Method::POST, route).header(name, value).json(body)).await
     }
 
     /// Like [`Self::try_post`], for a `GET` route.
-    pub async fn try_get<T: DeserializeOwned>(&self, route: &str) -> Result<T, CallError> {
+    pub async fn try_get<T: DeserializeOwned>(&self, route: &str) -> Result<T, DaemonCallError> {
         self.exchange(self.request(Method::GET, route)).await
     }
 
     /// Succeeds if the daemon is ready. Has no timeout.
-    pub async fn check_ready(&self) -> Result<(), CallError> {
+    pub async fn check_ready(&self) -> Result<(), DaemonCallError> {
         self.exchange::<Box<RawValue>>(self.http.get(format!("{}/readyz", self.base_url))).await.map(drop)
     }
 
@@ -218,27 +222,27 @@ impl Client {
         self.exchange(request).await.map_err(|error| self.explain(error))
     }
 
-    async fn exchange<T: DeserializeOwned>(&self, request: RequestBuilder) -> Result<T, CallError> {
+    async fn exchange<T: DeserializeOwned>(&self, request: RequestBuilder) -> Result<T, DaemonCallError> {
         let response = self.send(request).await?;
         let status = response.status();
-        serde_json::from_slice(&self.wait(response.bytes()).await?).map_err(|_| CallError::Status(status, None))
+        serde_json::from_slice(&self.wait(response.bytes()).await?).map_err(|_| DaemonCallError::Status(status, None))
     }
 
     /// Returns a successful response whose body is still unread.
-    pub(super) async fn send(&self, request: RequestBuilder) -> Result<Response, CallError> {
+    pub(super) async fn send(&self, request: RequestBuilder) -> Result<Response, DaemonCallError> {
         let response = self.wait(request.send()).await?;
         let status = response.status();
         if status.is_success() {
             return Ok(response);
         }
         match self.wait(response.json::<ErrorBody>()).await {
-            Err(CallError::Unresponsive) => Err(CallError::Unresponsive),
-            body => Err(CallError::Status(status, body.ok().map(|body| body.error))),
+            Err(DaemonCallError::Unresponsive) => Err(DaemonCallError::Unresponsive),
+            body => Err(DaemonCallError::Status(status, body.ok().map(|body| body.error))),
         }
     }
 
     /// Waits for `call` for as long as the daemon answers probes.
-    pub(super) async fn wait<T>(&self, call: impl Future<Output = reqwest::Result<T>>) -> Result<T, CallError> {
+    pub(super) async fn wait<T>(&self, call: impl Future<Output = reqwest::Result<T>>) -> Result<T, DaemonCallError> {
         let hung = async {
             let mut missed = 0;
             while missed < self.liveness.misses {
@@ -250,15 +254,15 @@ impl Client {
         };
         tokio::select! {
             biased;
-            done = call => done.map_err(CallError::Transport),
-            () = hung => Err(CallError::Unresponsive),
+            done = call => done.map_err(DaemonCallError::Transport),
+            () = hung => Err(DaemonCallError::Unresponsive),
         }
     }
 
     /// The error to show for a failed call. Only `Unavailable` means that the request did not reach the daemon.
-    pub fn explain(&self, error: CallError) -> ApiError {
-        use CallError::{Status, Transport, Unresponsive};
+    pub fn explain(&self, error: DaemonCallError) -> ApiError {
         use Daemon::{Local, Remote};
+        use DaemonCallError::{Status, Transport, Unresponsive};
         let (url, is_unknown) = (&self.base_url, error.is_unknown_request());
         let message = match (error, &self.daemon) {
             (Transport(error), Local { dir, .. }) if error.is_connect() => return no_daemon(dir),

@@ -9,6 +9,6 @@ pub(crate) mod remote;
 mod stream;
 
 pub(crate) use self::{
-    http::{CallError, Client, no_daemon, typed},
+    http::{Client, DaemonCallError, no_daemon, typed},
     stream::{Download, UPLOAD_CHUNK_BYTES},
 };

@@ -6,7 +6,7 @@ use reqwest::{Body, Method, RequestBuilder, Response, StatusCode, header::CONTEN
 use serde_json::{Value, value::RawValue};
 use tokio_util::io::ReaderStream;
 
-use super::http::{CallError, Client};
+use super::http::{Client, DaemonCallError};
 use crate::api::{ApiError, ApiResult, ImportEvent};
 
 pub(crate) const UPLOAD_CHUNK_BYTES: usize = 64 * 1024;
@@ -49,7 +49,7 @@ impl Download {
     pub async fn next_event(&mut self) -> ApiResult<Option<(ImportEvent, String)>> {
         let line = match self.read_line().await {
             Ok(Some(line)) => line,
-            Err(error @ CallError::Unresponsive) => return Err(self.client.explain(error)),
+            Err(error @ DaemonCallError::Unresponsive) => return Err(self.client.explain(error)),
             _ if self.buffered.len() > MAX_LINE_BYTES => {
                 return Err(ApiError::failed("an import event exceeds the size limit"));
             }
@@ -73,7 +73,7 @@ impl Download {
         Ok(())
     }
 
-    async fn read_line(&mut self) -> Result<Option<Vec<u8>>, CallError> {
+    async fn read_line(&mut self) -> Result<Option<Vec<u8>>, DaemonCallError> {
         let mut searched = 0;
         loop {
             if let Some(at) = self.buffered[searched..].iter().position(|&byte| byte == b'\n') {
@@ -82,20 +82,20 @@ impl Download {
             searched = self.buffered.len();
             if searched > MAX_LINE_BYTES || !self.receive().await? {
                 // A daemon ends every line.
-                return if searched == 0 { Ok(None) } else { Err(CallError::Status(StatusCode::OK, None)) };
+                return if searched == 0 { Ok(None) } else { Err(DaemonCallError::Status(StatusCode::OK, None)) };
             }
         }
     }
 
     /// Buffers one more chunk. Returns false at the end of a complete response.
-    async fn receive(&mut self) -> Result<bool, CallError> {
+    async fn receive(&mut self) -> Result<bool, DaemonCallError> {
         let chunk = self.client.wait(self.response.chunk()).await?;
         Ok(chunk.inspect(|chunk| self.buffered.extend_from_slice(chunk)).is_some())
     }
 
-    fn explain(&self, error: CallError) -> ApiError {
+    fn explain(&self, error: DaemonCallError) -> ApiError {
         match error {
-            CallError::Transport(_) => ApiError::failed("the download was interrupted: see the daemon's log"),
+            DaemonCallError::Transport(_) => ApiError::failed("the download was interrupted: see the daemon's log"),
             error => self.client.explain(error),
         }
     }

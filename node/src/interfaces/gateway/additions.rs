@@ -5,13 +5,13 @@
 use std::sync::Arc;
 
 use super::{cache_marks::ClientMarks, call::Call, history::Additions, splice::Spot};
-use crate::{conversations::receipts::Leading, interfaces::hooks::Context, privacy::sanitize::resolve_references};
+use crate::{conversations::receipts::Leading, interfaces::hooks::ModelContext, privacy::sanitize::resolve_references};
 
 /// A prompt that is rebuilt at each step gets the first text that was added, and this many of the latest.
 const REPEATED_TEXTS: usize = 3;
 
 /// Decides how a new text joins the turn at `at`. That holds for the whole conversation, wherever the client's marks go.
-pub(super) fn place(call: &Call<'_>, at: usize, text: &mut Context) {
+pub(super) fn place(call: &Call<'_>, at: usize, text: &mut ModelContext) {
     let Some(leading) = &mut text.leading else { return };
     if call.start_of_prompt(at).is_some() {
         leading.is_own_part = ClientMarks::of(call.request).allows_marks();
@@ -52,7 +52,7 @@ pub(super) fn spots(call: &Call<'_>, additions: &Additions) -> Vec<(Spot, Arc<st
 }
 
 /// What a briefing adds to the lessons that its conversation has had during an outage. `None` for any other text.
-fn without_known_start<'a>(additions: &Additions, added: &'a Context) -> Option<&'a str> {
+fn without_known_start<'a>(additions: &Additions, added: &'a ModelContext) -> Option<&'a str> {
     let mut earlier = additions.values().flatten().take_while(|it| !std::ptr::eq(*it, added));
     earlier.find_map(|it| added.text.strip_prefix(it.text.get(..it.leading?.bytes)?))
 }
@@ -96,7 +96,7 @@ mod tests {
         let call = Call::new(&request, &labels, Earlier::default());
         let at = call.outline.marks.len() - 1;
         let leading = Some(Leading { bytes: "rules".len(), is_own_part: false });
-        let mut text = Context { id: None, text: "rules\nnotes".into(), leading };
+        let mut text = ModelContext { id: None, text: "rules\nnotes".into(), leading };
         place(&call, at, &mut text);
         let spliced = splice(sent.as_bytes(), spots(&call, &[(at, vec![text])].into()));
         let expected = template.replace(['«', '»'], "").replace('<', r"rules\n\n").replace('>', r"\n\nnotes");

@@ -8,7 +8,7 @@ use folklore_formats::{
     turns::Turn,
 };
 
-use crate::{conversations::Kind, privacy::sanitize::mark_passwords, prompts::Parts};
+use crate::{conversations::EventKind, privacy::sanitize::mark_passwords, prompts::PromptParts};
 
 /// The earlier turns that are searched for a page, when a gateway takes over a conversation.
 const MAX_SEARCHED_TURNS: usize = 8;
@@ -27,12 +27,12 @@ impl Browser {
     }
 
     /// The step in which `action` led to `result`. The action is empty for a run's first page.
-    pub fn step(&mut self, action: &str, result: Parts) -> Kind {
+    pub fn step(&mut self, action: &str, result: PromptParts) -> EventKind {
         let action = self.0.as_ref().map_or_else(|| action.to_owned(), |page| page.named(action));
-        let Some(page) = result.page else { return Kind::Tool { action, observation: result.rest } };
+        let Some(page) = result.page else { return EventKind::Tool { action, observation: result.rest } };
         let change = page.change_from(self.0.as_deref());
         self.0 = Some(page);
-        Kind::Tool { action, observation: format!("{}\n{change}", result.rest).trim_start().to_owned() }
+        EventKind::Tool { action, observation: format!("{}\n{change}", result.rest).trim_start().to_owned() }
     }
 
     /// Masks what `action` types into a password's field, which only this page shows to be one.

@@ -4,7 +4,7 @@ use std::{borrow::Cow, collections::HashSet, sync::Arc};
 
 use folklore_formats::{
     page::Page,
-    turns::{self, Place, Reply, ToolResult, Turn},
+    turns::{self, MessagePosition, Reply, ToolResult, Turn},
 };
 use serde_json::json;
 
@@ -41,7 +41,7 @@ pub(super) struct Call<'a> {
     /// Whether the program asks again for the reply to a rebuilt prompt, whose page is then no news.
     pub is_retry: bool,
     /// The place of the only prompt, if it is a later step of a conversation. All added text goes there.
-    rebuilt_at: Option<Place>,
+    rebuilt_at: Option<MessagePosition>,
     /// The hash of the provider's latest summary of the history, and the position of its turn.
     pub compaction: Option<(Mark, usize)>,
     /// Whether the first turn is that summary, in the place of a prompt.
@@ -80,7 +80,7 @@ impl<'a> Call<'a> {
         if let Some(Compaction { mark, message, text }) = summary {
             let mut at = turns::read(&request.messages[..message], None).len();
             if begins_with_summary {
-                turns.to_mut().insert(0, Turn::Prompt(text.to_owned(), Place::of_message(message)));
+                turns.to_mut().insert(0, Turn::Prompt(text.to_owned(), MessagePosition::of_message(message)));
                 at += 1;
             }
             compaction = Some((mark, at.min(turns.len() - 1)));

@@ -15,7 +15,7 @@ use super::{
     metering::reply_bytes,
     rebuilt,
 };
-use crate::conversations::receipts::{Receipt, ReportedTurn, Scope};
+use crate::conversations::receipts::{Receipt, ReceiptScope, ReportedTurn};
 
 /// The responses of a conversation that `previous_response_id` can continue without a receipt.
 const MAX_STORED_RESPONSES: usize = 16;
@@ -110,7 +110,7 @@ impl Conversation {
     }
 
     /// A conversation that only the daemon remembers.
-    pub fn from_receipt(labels: &Labels, scope: &Scope, receipt: &Receipt) -> Self {
+    pub fn from_receipt(labels: &Labels, scope: &ReceiptScope, receipt: &Receipt) -> Self {
         let mut channel = Channel::new(scope, receipt.session.clone(), receipt.branch.clone(), receipt.project.clone());
         channel.subagent.clone_from(&receipt.subagent);
         Self {

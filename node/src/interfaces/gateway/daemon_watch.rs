@@ -13,7 +13,7 @@ use tokio::time::{Instant, timeout};
 use super::own_token::OwnToken;
 use crate::{
     activity::Pacer,
-    interfaces::client::{CallError, Client},
+    interfaces::client::{Client, DaemonCallError},
 };
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -105,7 +105,7 @@ impl DaemonWatch {
         let client = self.client()?;
         let state = match client.check_ready().await {
             Ok(()) => DaemonState::Ready,
-            Err(CallError::Status(_, Some(_))) => DaemonState::NotReady,
+            Err(DaemonCallError::Status(_, Some(_))) => DaemonState::NotReady,
             Err(_) => return None,
         };
         // During a rotation, the daemon's copy of the token file may be older or newer than the gateway's.
@@ -134,7 +134,7 @@ impl DaemonWatch {
 async fn inspect(client: &Client, secret: &str) -> Option<StatusCode> {
     match client.with_token(secret).try_get::<IgnoredAny>(INSPECTION).await {
         Ok(_) => Some(StatusCode::OK),
-        Err(CallError::Status(status, Some(_))) if status.is_client_error() => Some(status),
+        Err(DaemonCallError::Status(status, Some(_))) if status.is_client_error() => Some(status),
         Err(_) => None,
     }
 }

@@ -17,7 +17,7 @@ use super::{
 use crate::{
     api::{ApiResult, Grade},
     conversations::{
-        Ended,
+        ConversationEnded,
         batch::KeyedReceipt,
         receipts::{FoundReceipt, Receipt},
     },
@@ -34,7 +34,7 @@ impl Tracker {
         &self,
         labels: &Labels,
         grade: &Grade,
-    ) -> Result<Vec<oneshot::Receiver<Option<ApiResult<Ended>>>>, NoAnswer> {
+    ) -> Result<Vec<oneshot::Receiver<Option<ApiResult<ConversationEnded>>>>, NoAnswer> {
         let deadline = Instant::now() + RECEIPT_WAIT;
         let latest = self.receipts.find(vec![Keys(labels).run()], deadline).await?.map(|found| found.receipt);
         self.recorder.queue.placements.apply(&mut self.table.lock());
@@ -105,7 +105,7 @@ impl Tracker {
         outcome: Option<Outcome>,
         grade: Option<&Grade>,
         mut receipts: Vec<KeyedReceipt>,
-    ) -> Option<oneshot::Receiver<Option<ApiResult<Ended>>>> {
+    ) -> Option<oneshot::Receiver<Option<ApiResult<ConversationEnded>>>> {
         let (mut batch, mut conclusion) = table.with_run(run, |conversations| {
             for conversation in conversations.iter_mut() {
                 conversation.is_closed = true;

@@ -6,9 +6,9 @@ use tokio::{sync::oneshot, time::Instant};
 use crate::{
     api::{Approver, Grade},
     conversations::{
-        Event, Kind, Origin, Reply,
-        batch::{Joining, KeyedReceipt},
-        receipts::{FoundReceipt, Scope},
+        Event, EventKind, EventReply, Origin,
+        batch::{KeyedReceipt, RunToJoin},
+        receipts::{FoundReceipt, ReceiptScope},
     },
     privacy::sanitize::GATEWAY_AGENT,
 };
@@ -19,7 +19,7 @@ pub(super) struct Channel {
     /// Set for each conversation of a named run but the first. They share the run's session, and get lessons apart.
     pub subagent: Option<String>,
     /// Set until the first batch of a conversation that has yet to join its named run.
-    pub joining: Option<Box<Joining>>,
+    pub joining: Option<Box<RunToJoin>>,
     /// What the next batch waits for. Each closes when it is done.
     pending: Vec<oneshot::Receiver<()>>,
 }
@@ -32,11 +32,11 @@ pub(super) struct Batch {
     pub origin: Origin,
     subagent: Option<String>,
     /// Each event, with the sender for its reply if the request waits for that.
-    pub events: Vec<(Event, Option<oneshot::Sender<Reply>>)>,
+    pub events: Vec<(Event, Option<oneshot::Sender<EventReply>>)>,
     /// The receipts that tell other gateways of a run's end, if that follows.
     pub receipts: Vec<KeyedReceipt>,
     /// See [`Channel::joining`].
-    pub joining: Option<Box<Joining>>,
+    pub joining: Option<Box<RunToJoin>>,
     /// What must reach the daemon first.
     previous: Vec<oneshot::Receiver<()>>,
     /// What the model said before the next event.
@@ -64,7 +64,7 @@ pub(super) struct Conclusion {
 }
 
 /// The daemon's reply to an event, which may have text for the model. It closes if the daemon gives none.
-pub(super) type PendingText = oneshot::Receiver<Reply>;
+pub(super) type PendingText = oneshot::Receiver<EventReply>;
 
 /// The daemon's answer to a [guess](super::continuation).
 pub(super) struct Verdict {
@@ -74,7 +74,7 @@ pub(super) struct Verdict {
 }
 
 impl Channel {
-    pub fn new(scope: &Scope, session: String, branch: Option<String>, project: String) -> Self {
+    pub fn new(scope: &ReceiptScope, session: String, branch: Option<String>, project: String) -> Self {
         let origin = Origin {
             agent: GATEWAY_AGENT.into(),
             session,
@@ -138,20 +138,20 @@ impl Batch {
         self.said.push(words.to_owned());
     }
 
-    pub fn push(&mut self, id: String, kind: Kind) {
+    pub fn push(&mut self, id: String, kind: EventKind) {
         let event = self.event(id, kind);
         self.events.push((event, None));
     }
 
     /// Adds a turn that the conversation shares with the one that it has branched from.
-    pub fn push_inherited(&mut self, id: String, kind: Kind) {
+    pub fn push_inherited(&mut self, id: String, kind: EventKind) {
         let mut event = self.event(id, kind);
         event.inherited = true;
         self.events.push((event, None));
     }
 
     /// Adds an event whose reply the request waits for until `deadline`.
-    pub fn push_awaited(&mut self, id: String, kind: Kind, tools: Vec<String>, deadline: Instant) -> PendingText {
+    pub fn push_awaited(&mut self, id: String, kind: EventKind, tools: Vec<String>, deadline: Instant) -> PendingText {
         let mut event = self.event(id, kind);
         event.deadline = Some(deadline.into_std());
         // Any reply may carry the briefing, if an earlier one was late.
@@ -161,7 +161,7 @@ impl Batch {
         text
     }
 
-    fn event(&mut self, id: String, kind: Kind) -> Event {
+    fn event(&mut self, id: String, kind: EventKind) -> Event {
         // Two conversations of a run may have the same turns.
         let id = match &self.subagent {
             Some(subagent) => format!("{subagent}-{id}"),

@@ -33,7 +33,7 @@ use crate::{
         placement,
         receipts::{AddedText, Leading, MAX_CALL_BYTES, MAX_CALLS, ModelReply, Receipt, ReportedTurn},
     },
-    interfaces::hooks::Context,
+    interfaces::hooks::ModelContext,
 };
 
 pub(super) struct Exchange {
@@ -140,7 +140,7 @@ impl Exchange {
                         standby.keep(&agent(), &reply);
                     }
                     let leading = reply.leading_bytes.map(|bytes| Leading { bytes, is_own_part: false });
-                    reply.context.map(|text| Context { id: reply.context_id, text: text.into(), leading })
+                    reply.context.map(|text| ModelContext { id: reply.context_id, text: text.into(), leading })
                 }
                 None if needs_briefing => standby.get(&agent()),
                 None => None,

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashSet};
 use folklore_formats::turns::{Reply, Turn};
 
 pub(super) use crate::conversations::receipts::hash;
-use crate::{conversations::receipts::FoundReceipt, interfaces::hooks::Context};
+use crate::{conversations::receipts::FoundReceipt, interfaces::hooks::ModelContext};
 
 /// A call id or an answer of this length does not occur in two conversations by chance.
 const DISTINCT_ID_BYTES: usize = 16;
@@ -172,7 +172,7 @@ pub(super) enum RequestState {
 }
 
 /// The texts that were added to a request, by the position of their turn.
-pub(super) type Additions = BTreeMap<usize, Vec<Context>>;
+pub(super) type Additions = BTreeMap<usize, Vec<ModelContext>>;
 
 /// The turns of a conversation's latest request, with the text that was added to them.
 #[derive(Default)]
@@ -203,7 +203,7 @@ impl History {
             let candidates = &request.marks[..reply.min(added.at.saturating_add(1))];
             let Some(at) = candidates.iter().rposition(|mark| *mark == added.turn) else { continue };
             let Some(text) = found.texts.get(&added.text) else { continue };
-            let text = Context { id: Some(added.text), text: text.as_str().into(), leading: added.leading };
+            let text = ModelContext { id: Some(added.text), text: text.as_str().into(), leading: added.leading };
             additions.entry(at).or_default().push(text);
         }
         let is_erased = found.receipt.added.iter().any(|added| !found.texts.contains_key(&added.text));

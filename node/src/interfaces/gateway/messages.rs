@@ -23,7 +23,7 @@ pub(super) struct Messages {
     /// The offset in the body at which the list's elements begin. 0 if there is one message and no list.
     pub start: usize,
     /// One for each message after the first.
-    pub sources: Vec<Source>,
+    pub sources: Vec<MessageJson>,
     /// How many of `decoded` the turns are up to date with.
     settled: usize,
     pub turns: Vec<Turn>,
@@ -33,7 +33,7 @@ pub(super) struct Messages {
 }
 
 /// A message as JSON.
-pub(super) struct Source {
+pub(super) struct MessageJson {
     /// Relative to [`Messages::start`].
     pub span: Range<usize>,
     /// The JSON values in the messages up to and including this one.
@@ -69,7 +69,7 @@ impl Messages {
     }
 
     /// One of the messages as a slice of the request's `body`.
-    pub fn raw<'a>(&self, body: &'a [u8], source: &Source) -> Option<&'a RawValue> {
+    pub fn raw<'a>(&self, body: &'a [u8], source: &MessageJson) -> Option<&'a RawValue> {
         serde_json::from_slice(&body[self.start..][source.span.clone()]).ok()
     }
 
@@ -77,7 +77,7 @@ impl Messages {
     pub fn keep_shared(&mut self, old: &[u8], new: &[u8]) {
         let mut shared = 0;
         let mut compared = 0;
-        for Source { span, .. } in &self.sources {
+        for MessageJson { span, .. } in &self.sources {
             let bytes = &old[compared..span.end];
             // A number might go on in the new list.
             if new.get(compared..span.end) != Some(bytes) || bytes.last().is_some_and(u8::is_ascii_digit) {
@@ -114,7 +114,7 @@ impl Messages {
         }
         let message = decode(raw)?;
         let lists_tools = api.tools_field().is_some_and(|name| message.get(name).is_some());
-        self.sources.push(Source { span: span.start - self.start..span.end - self.start, values, lists_tools });
+        self.sources.push(MessageJson { span: span.start - self.start..span.end - self.start, values, lists_tools });
         self.decoded.push(match message {
             Value::String(text) => json!({"role": "user", "content": text}),
             content if api == Api::Gemini => gemini::message(&content),

@@ -95,5 +95,5 @@ mod untried_marks;
 mod upstream;
 
 pub(crate) use self::{
-    daemon_watch::DaemonWatch, own_token::OwnToken, proxy::serve, settings::Settings, upstream::Upstream,
+    daemon_watch::DaemonWatch, own_token::OwnToken, proxy::serve, settings::GatewayOptions, upstream::Upstream,
 };

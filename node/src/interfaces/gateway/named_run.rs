@@ -4,7 +4,7 @@
 
 use super::{call::Call, conversation::Conversation, events::Channel, keys::Keys, tracker::Tracker};
 use crate::conversations::{
-    batch::Joining,
+    batch::RunToJoin,
     placement::Placement,
     receipts::{MAX_KEYS, Receipt},
 };
@@ -18,7 +18,7 @@ impl Tracker {
         let placement = self.placement_of(call);
         let mut channel = self.provisional_channel(call, placement.clone());
         let earlier_requests = call.outline.replies.iter().take(MAX_KEYS).map(|reply| reply.chain_before).collect();
-        channel.joining = Some(Box::new(Joining { gateway: self.recorder.queue.id, placement, earlier_requests }));
+        channel.joining = Some(Box::new(RunToJoin { gateway: self.recorder.queue.id, placement, earlier_requests }));
         channel
     }
 

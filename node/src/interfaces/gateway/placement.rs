@@ -17,7 +17,7 @@ use crate::{
     conversations::{
         gateways::{GatewayCall, GatewayRequest},
         placement::{Placement, ReceiptSource, fill, move_origin},
-        receipts::{FindReceipt, Receipt, Scope},
+        receipts::{FindReceipt, Receipt, ReceiptScope},
     },
     interfaces::hooks::Relay,
 };
@@ -34,7 +34,7 @@ struct Provisional {
 
 pub(super) struct Placements {
     relay: Arc<Relay>,
-    scope: Scope,
+    scope: ReceiptScope,
     /// This process's name at the daemon.
     gateway: u64,
     by_session: Mutex<HashMap<String, Provisional>>,
@@ -43,7 +43,7 @@ pub(super) struct Placements {
 }
 
 impl Placements {
-    pub fn new(relay: Arc<Relay>, scope: Scope, gateway: u64) -> Self {
+    pub fn new(relay: Arc<Relay>, scope: ReceiptScope, gateway: u64) -> Self {
         Self { relay, scope, gateway, by_session: Mutex::default(), unapplied: Mutex::default() }
     }
 

@@ -32,7 +32,7 @@ use super::{
     request::ModelRequest,
     response::{self, ResponseTo},
     scripts,
-    settings::Settings,
+    settings::GatewayOptions,
     splice, thinking,
     tracker::{RECEIPT_WAIT, Tracker},
     traffic::{Traffic, Unread},
@@ -90,7 +90,7 @@ pub(crate) async fn serve(
     upstream: Upstream,
     relay: Relay,
     daemon: DaemonWatch,
-    settings: Settings,
+    settings: GatewayOptions,
     stop: CancellationToken,
 ) {
     let relay = Arc::new(relay);

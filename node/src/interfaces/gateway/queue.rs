@@ -30,10 +30,10 @@ use self::{
 use super::{error::GatewayError, placement::Placements, standby::StandbyBriefings};
 use crate::{
     conversations::{
-        Reply,
+        EventReply,
         batch::{BatchReply, EventBatch},
         gateways::{GapCause, RunTag},
-        receipts::Scope,
+        receipts::ReceiptScope,
     },
     interfaces::hooks::{Posted, Relay},
 };
@@ -50,7 +50,7 @@ pub(super) struct Queue {
     /// This process's name at the daemon.
     pub id: u64,
     relay: Arc<Relay>,
-    scope: Scope,
+    scope: ReceiptScope,
     pub placements: Placements,
     /// The queue's reports to the daemon keep them current.
     pub standby: Arc<StandbyBriefings>,
@@ -131,7 +131,7 @@ impl State {
 
 impl Queue {
     /// Adopts what earlier gateways have left in the home, and starts the background tasks.
-    pub fn start(relay: Arc<Relay>, scope: Scope, id: u64) -> Arc<Self> {
+    pub fn start(relay: Arc<Relay>, scope: ReceiptScope, id: u64) -> Arc<Self> {
         let disk = Disk::open(relay.queue_dir(scope.bank.as_deref()), id).inspect_err(|error| {
             tracing::warn!(%error, "steps that wait for the daemon will not outlast this gateway: set FOLKLORE_DATA");
         });
@@ -166,7 +166,7 @@ impl Queue {
     }
 
     /// Returns the daemon's reply, or `None` once the message is queued or counted as lost.
-    pub async fn send(&self, session: &str, message: Message) -> Option<Reply> {
+    pub async fn send(&self, session: &str, message: Message) -> Option<EventReply> {
         let run = RunTag::of_session(session);
         let mut entry = QueuedMessage { run, placement: self.placements.of(session), message, gap_cause: None };
         let attempt = async { if self.flush(run).await { self.post(&entry).await } else { Posted::Unanswered } };

@@ -15,7 +15,7 @@ use folklore_formats::turns::Reply;
 
 use crate::{
     api::text::single_spaced,
-    prompts::{self, Parts},
+    prompts::{self, PromptParts},
 };
 
 /// A shorter text, or a single word, occurs in another prompt by chance.
@@ -29,7 +29,7 @@ pub(super) struct Prompt {
     pub mark: Mark,
     /// The hashes of the system prompt and of the first line, which stay the same from step to step.
     frame: Frame,
-    pub parts: Parts,
+    pub parts: PromptParts,
     /// The first line of its goal. The rest of that section may be a history that grows.
     goal: Option<String>,
     /// The lines around the page.
@@ -86,7 +86,7 @@ fn without_digits(text: &str) -> String {
 
 impl Prompt {
     pub fn new(system_prompt: &str, text: &str, mark: Mark) -> Self {
-        let parts = Parts::of(text);
+        let parts = PromptParts::of(text);
         // Digits may be the step's number or the time.
         let first = without_digits(lines(&parts.rest).next().unwrap_or_default());
         Self {

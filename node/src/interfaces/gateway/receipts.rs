@@ -24,7 +24,7 @@ use super::{
 use crate::{
     conversations::{
         gateways::RunTag,
-        receipts::{FindReceipt, FoundReceipt, Receipt, ReportedTurn, SaveReceipt, Scope},
+        receipts::{FindReceipt, FoundReceipt, Receipt, ReceiptScope, ReportedTurn, SaveReceipt},
     },
     interfaces::hooks::Relay,
     timing,
@@ -39,7 +39,7 @@ const USAGE_WAIT: Duration = Duration::from_millis(500);
 
 pub(super) struct Receipts {
     relay: Arc<Relay>,
-    scope: Scope,
+    scope: ReceiptScope,
     calls: Semaphore,
     queue: Arc<Queue>,
     tasks: TaskTracker,

@@ -22,17 +22,17 @@ use super::{
     events::{Batch, Channel, Conclusion, PendingText, Verdict},
     labels::Labels,
     queue::{Message, Queue},
-    settings::Settings,
+    settings::GatewayOptions,
     traffic::Unread,
 };
 use crate::{
     api::{ApiResult, TimeMs},
     conversations::{
-        Ended, Ending, Event, Judge, Kind, MAX_EVENT_BYTES, Reply,
+        ConversationEnd, ConversationEnded, Event, EventKind, EventReply, JudgeModel, MAX_EVENT_BYTES,
         batch::{BatchReply, Continuation, EventBatch, KeyedReceipt, Lookup},
         gateways::{GapCause, RunTag},
         placement::move_event,
-        receipts::{SaveReceipt, Scope},
+        receipts::{ReceiptScope, SaveReceipt},
     },
     interfaces::hooks::Relay,
 };
@@ -49,10 +49,10 @@ const MAX_CALLS: usize = 64;
 const MAX_ENDINGS: usize = 2;
 
 pub(super) struct Recorder {
-    pub settings: Settings,
+    pub settings: GatewayOptions,
     pub relay: Arc<Relay>,
     pub queue: Arc<Queue>,
-    pub scope: Scope,
+    pub scope: ReceiptScope,
     /// Makes session names differ from those of other gateways, and of earlier starts.
     instance: u32,
     backlog: Arc<Semaphore>,
@@ -65,8 +65,8 @@ pub(super) struct Recorder {
 }
 
 impl Recorder {
-    pub fn new(relay: Arc<Relay>, settings: Settings, is_remote: bool) -> Self {
-        let scope = Scope { bank: settings.bank.clone(), confined: is_remote && settings.bank.is_some() };
+    pub fn new(relay: Arc<Relay>, settings: GatewayOptions, is_remote: bool) -> Self {
+        let scope = ReceiptScope { bank: settings.bank.clone(), confined: is_remote && settings.bank.is_some() };
         let instance = getrandom::u32().unwrap_or(TimeMs::now().0 as u32);
         Self {
             queue: Queue::start(relay.clone(), scope.clone(), instance.into()),
@@ -220,7 +220,7 @@ impl Recorder {
     }
 
     /// Passes on the `replies` to a batch's first events. The other events go one by one, so that each can be queued.
-    async fn finish(&self, batch: &mut Batch, replies: Vec<Reply>) {
+    async fn finish(&self, batch: &mut Batch, replies: Vec<EventReply>) {
         let mut replies = replies.into_iter();
         for (mut event, sender) in batch.events.drain(..) {
             let mut reply = replies.next();
@@ -241,14 +241,14 @@ impl Recorder {
     }
 
     /// `None` once the event is queued or counted as lost.
-    async fn send_event(&self, event: Event) -> Option<Reply> {
+    async fn send_event(&self, event: Event) -> Option<EventReply> {
         let _slot = self.calls.acquire().await;
         let session = event.origin.session.clone();
         self.queue.send(&session, Message::Event(event.into())).await.inspect(|_| self.note_answer())
     }
 
     /// A daemon that cannot write can still choose lessons.
-    async fn advise(&self, event: Event, mut sender: oneshot::Sender<Reply>) {
+    async fn advise(&self, event: Event, mut sender: oneshot::Sender<EventReply>) {
         let _slot = self.calls.acquire().await;
         let advice = tokio::select! {
             biased;
@@ -273,7 +273,7 @@ impl Recorder {
     }
 
     /// `None` if the daemon has not replied in time.
-    pub async fn wait(&self, mut text: PendingText, deadline: Instant) -> Option<Reply> {
+    pub async fn wait(&self, mut text: PendingText, deadline: Instant) -> Option<EventReply> {
         if let Ok(reply) = timeout_at(deadline, &mut text).await {
             return reply.ok();
         }
@@ -293,12 +293,15 @@ impl Recorder {
         mut batch: Batch,
         Conclusion { outcome, answer, grade, model }: Conclusion,
         has_moved_on: impl Future<Output = bool> + Send + 'static,
-    ) -> oneshot::Receiver<Option<ApiResult<Ended>>> {
-        let judge =
-            self.settings.induce_url.clone().zip(model).map(|(url, (provider, model))| Judge { provider, url, model });
-        let mut event = Event::relayed("end".into(), batch.origin.clone(), Kind::SessionEnd);
+    ) -> oneshot::Receiver<Option<ApiResult<ConversationEnded>>> {
+        let judge = self.settings.induce_url.clone().zip(model).map(|(url, (provider, model))| JudgeModel {
+            provider,
+            url,
+            model,
+        });
+        let mut event = Event::relayed("end".into(), batch.origin.clone(), EventKind::SessionEnd);
         event.outcome = outcome;
-        let ending = Ending { event, answer, judge, correction: None, grade };
+        let ending = ConversationEnd { event, answer, judge, correction: None, grade };
         let (sender, receiver) = oneshot::channel();
         let this = self.clone();
         self.tasks.spawn(async move {
@@ -326,7 +329,7 @@ fn size_bytes(batch: &Batch) -> usize {
 }
 
 /// Tells the daemon whether the model will see the reply, which would go to `sender`.
-fn set_urgency(event: &mut Event, sender: Option<&oneshot::Sender<Reply>>) {
+fn set_urgency(event: &mut Event, sender: Option<&oneshot::Sender<EventReply>>) {
     event.urgent = sender.is_some_and(|sender| !sender.is_closed());
     event.replayed = !event.urgent;
     event.unawaited = sender.is_none();

@@ -18,10 +18,10 @@ use super::{
 };
 use crate::{
     api::Approver,
-    conversations::Kind,
+    conversations::EventKind,
     learning::rejection::rejected_observation,
-    privacy::sanitize::{OperatorText, is_local_work},
-    prompts::{self, Parts, SystemTask},
+    privacy::sanitize::{PromptAndTools, is_local_work},
+    prompts::{self, PromptParts, SystemTask},
 };
 
 /// The earlier turns that are recorded when a conversation is first seen in its middle. Learning reads no more.
@@ -95,7 +95,7 @@ pub(super) fn write(tracker: &Tracker, call: &Call<'_>, unreported: Unreported, 
     let mut awaited = Vec::new();
     let tools = LazyCell::new(|| call.request.tools.closed_set());
     // The daemon's text for the event would go to the turn at `target`.
-    let mut report = |batch: &mut Batch, id: String, kind: Kind, target: usize| {
+    let mut report = |batch: &mut Batch, id: String, kind: EventKind, target: usize| {
         if !lacks_texts && target >= fresh_from && call.spot(target).is_some() {
             awaited.push((target, batch.push_awaited(id, kind, Vec::clone(&tools), deadline)));
         } else {
@@ -108,7 +108,7 @@ pub(super) fn write(tracker: &Tracker, call: &Call<'_>, unreported: Unreported, 
         // A browser's first page may be blank.
         let goal = if call.ends_with_page() { prompts::goal(&text) } else { None };
         let text = goal.unwrap_or_else(|| steps::user_text(&text));
-        report(&mut batch, call.event_id(0), Kind::Prompt { text }, last);
+        report(&mut batch, call.event_id(0), EventKind::Prompt { text }, last);
     }
     let task_at = if is_first { call.task_position() } else { 0 };
     let mut system_task = None;
@@ -146,7 +146,7 @@ pub(super) fn write(tracker: &Tracker, call: &Call<'_>, unreported: Unreported, 
             batch.add_said(&reply.text);
         }
         // The screenshot of a page shows nothing that its text lacks.
-        if let (Some(Turn::Prompt(_, place)), [Kind::Prompt { .. }]) = (call.turn(at), &events[..]) {
+        if let (Some(Turn::Prompt(_, place)), [EventKind::Prompt { .. }]) = (call.turn(at), &events[..]) {
             batch.attachments = call.request.attachments(*place);
         }
         batch.is_parallel = reader.is_further_result(at);
@@ -158,7 +158,7 @@ pub(super) fn write(tracker: &Tracker, call: &Call<'_>, unreported: Unreported, 
                 batch.push_inherited(id, kind);
             } else {
                 // An earlier turn cannot change, so a briefing that comes late goes to the latest one.
-                let is_late = is_first && at == task_at && at < fresh_from && matches!(kind, Kind::Prompt { .. });
+                let is_late = is_first && at == task_at && at < fresh_from && matches!(kind, EventKind::Prompt { .. });
                 report(&mut batch, id, kind, if is_late { last } else { at });
             }
         }
@@ -171,16 +171,16 @@ pub(super) fn write(tracker: &Tracker, call: &Call<'_>, unreported: Unreported, 
         event.not_latest = reply.is_some();
     }
     if is_compacted {
-        report(&mut batch, format!("{}-compacted", call.event_id(last)), Kind::Compacted, last);
+        report(&mut batch, format!("{}-compacted", call.event_id(last)), EventKind::Compacted, last);
     }
     // A daemon that has restarted since the first call learns of the operator with the next prompt.
-    let is_prompt = |kind: &Kind| matches!(kind, Kind::Prompt { .. });
+    let is_prompt = |kind: &EventKind| matches!(kind, EventKind::Prompt { .. });
     let operator = || {
         // A task is a caller's data, wherever it stands.
         let instructions = reader.system_task.map_or_else(|| call.request.system_text(), |it| it.instructions.clone());
-        let operator = OperatorText::new(&instructions, call.request.tools.definitions());
-        let operator = OperatorText::with_agent_name(operator, call.labels.agent.as_deref());
-        OperatorText::with_answer_schema(operator, call.request.answer_schema())
+        let operator = PromptAndTools::new(&instructions, call.request.tools.definitions());
+        let operator = PromptAndTools::with_agent_name(operator, call.labels.agent.as_deref());
+        PromptAndTools::with_answer_schema(operator, call.request.answer_schema())
     };
     if (is_first || batch.events.iter().any(|(event, _)| is_prompt(event.kind())))
         && let Some((event, _)) = batch.events.first_mut()
@@ -223,7 +223,7 @@ impl TurnReader<'_> {
     }
 
     /// One event, or none. A prompt that shows a page has a second one for the page.
-    fn events(&mut self, at: usize) -> Vec<Kind> {
+    fn events(&mut self, at: usize) -> Vec<EventKind> {
         match self.call.turn(at) {
             Some(Turn::Prompt(prompt, _)) => self.of_prompt(at, prompt),
             Some(Turn::Result(result, _)) => vec![self.of_result(result, self.rejected_by(at).is_some())],
@@ -231,10 +231,10 @@ impl TurnReader<'_> {
         }
     }
 
-    fn of_prompt(&mut self, at: usize, prompt: &str) -> Vec<Kind> {
+    fn of_prompt(&mut self, at: usize, prompt: &str) -> Vec<EventKind> {
         let parts = match &self.call.prompt {
             Some(only) if at == 0 => only.parts.clone(),
-            _ => Parts::of(prompt),
+            _ => PromptParts::of(prompt),
         };
         if parts.page.is_some()
             && at > self.task_at
@@ -250,33 +250,35 @@ impl TurnReader<'_> {
             _ => parts.task(),
         };
         if !text.is_empty() {
-            events.push(Kind::Prompt { text });
+            events.push(EventKind::Prompt { text });
         }
         if parts.page.is_some() {
-            events.push(self.browser.step("", Parts { rest: String::new(), ..parts }));
+            events.push(self.browser.step("", PromptParts { rest: String::new(), ..parts }));
         }
         events
     }
 
-    fn of_result(&mut self, result: &ToolResult, is_rejected: bool) -> Kind {
+    fn of_result(&mut self, result: &ToolResult, is_rejected: bool) -> EventKind {
         let call = self.referenced.and_then(|reply| reply.calls.iter().find(|(id, _)| *id == result.call_id));
         let action = match call {
             Some((_, action)) if result.action.is_empty() => action,
             _ => &result.action,
         };
         let parts = match &self.call.prompt {
-            _ if is_rejected => Parts { page: None, rest: rejected_observation(&result.observation()) },
-            Some(next) if !self.call.is_retry => Parts { page: next.parts.page.clone(), rest: result.observation() },
+            _ if is_rejected => PromptParts { page: None, rest: rejected_observation(&result.observation()) },
+            Some(next) if !self.call.is_retry => {
+                PromptParts { page: next.parts.page.clone(), rest: result.observation() }
+            }
             // A test's output or a file may quote a page, and means the same each time.
             _ if !result.call_id.is_empty() && is_local_work(action) => {
-                Parts { page: None, rest: result.observation() }
+                PromptParts { page: None, rest: result.observation() }
             }
-            _ => Parts::of(&result.observation()),
+            _ => PromptParts::of(&result.observation()),
         };
         self.browser.step(&call_action(action), parts)
     }
 }
 
-pub(super) fn event_of_result(result: &ToolResult) -> Kind {
-    Kind::Tool { action: call_action(&result.action), observation: result.observation() }
+pub(super) fn event_of_result(result: &ToolResult) -> EventKind {
+    EventKind::Tool { action: call_action(&result.action), observation: result.observation() }
 }

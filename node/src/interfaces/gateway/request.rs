@@ -2,7 +2,7 @@
 
 use std::{iter, slice, sync::OnceLock};
 
-use folklore_formats::turns::Place;
+use folklore_formats::turns::MessagePosition;
 use serde::{Deserialize, de::value::MapDeserializer};
 use serde_json::{Value, value::RawValue};
 
@@ -240,8 +240,8 @@ impl<'a> ModelRequest<'a> {
     }
 
     /// The last message of the system prompt.
-    pub fn system_place(&self) -> Place {
-        Place::of_message(self.system_messages().count().saturating_sub(1))
+    pub fn system_place(&self) -> MessagePosition {
+        MessagePosition::of_message(self.system_messages().count().saturating_sub(1))
     }
 
     fn system_messages(&self) -> impl Iterator<Item = &Value> {
@@ -253,7 +253,7 @@ impl<'a> ModelRequest<'a> {
     }
 
     /// The hash of the media in the user's consecutive messages around `place`. `None` if they have none.
-    pub fn attachments(&self, place: Place) -> Option<u32> {
+    pub fn attachments(&self, place: MessagePosition) -> Option<u32> {
         let is_users = |at: &usize| self.messages[*at]["role"] == "user";
         let first = (1..=place.message).rev().take_while(is_users).last().unwrap_or(place.message + 1);
         let mut hasher = blake3::Hasher::new();
@@ -289,7 +289,7 @@ impl<'a> ModelRequest<'a> {
     }
 
     /// Where text can be appended to `place`.
-    pub fn spot(&self, place: Place) -> Option<Spot> {
+    pub fn spot(&self, place: MessagePosition) -> Option<Spot> {
         let Some(at) = place.message.checked_sub(1) else { return self.spot_in(self.raw_system?) };
         let Some(part) = place.part else {
             return self.spot_in(self.raw(at)?).or_else(|| self.spot_after_screenshot(at));
@@ -307,7 +307,7 @@ impl<'a> ModelRequest<'a> {
     }
 
     /// Like [`Self::spot`], for a prompt that may go on in messages that have only media.
-    pub fn spot_of_prompt(&self, place: Place) -> Option<Spot> {
+    pub fn spot_of_prompt(&self, place: MessagePosition) -> Option<Spot> {
         let after_media = |(at, message): (usize, &Value)| {
             if message["role"] != "user" {
                 return None;
@@ -326,7 +326,7 @@ impl<'a> ModelRequest<'a> {
     }
 
     /// The first of the user's consecutive messages up to `place` that can take text at its start.
-    pub fn start_of_prompt(&self, place: Place) -> Option<usize> {
+    pub fn start_of_prompt(&self, place: MessagePosition) -> Option<usize> {
         let first = (1..=place.message).rev().take_while(|at| self.messages[*at]["role"] == "user").last()?;
         (first..=place.message).find(|at| self.spot_before(*at, false, None).is_some())
     }

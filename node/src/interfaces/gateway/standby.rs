@@ -15,11 +15,11 @@ use super::{call::Call, history::hash};
 use crate::{
     config::private_files::FileError,
     conversations::{
-        Reply,
+        EventReply,
         receipts::{Leading, text_id},
         standby_files::{StandbyBriefing, StandbyFiles},
     },
-    interfaces::hooks::{Context, Relay},
+    interfaces::hooks::{ModelContext, Relay},
 };
 
 const MAX_AGENTS: usize = 512;
@@ -76,7 +76,7 @@ impl StandbyBriefings {
     }
 
     /// Replaces the agent's text by the leading part of `reply`, if that is a first briefing.
-    pub fn keep(self: &Arc<Self>, agent: &Agent, reply: &Reply) {
+    pub fn keep(self: &Arc<Self>, agent: &Agent, reply: &EventReply) {
         let Some(standby) = &reply.standby else { return };
         let mut state = self.state.lock();
         let earlier = state.by_agent.remove(&agent.key);
@@ -110,13 +110,13 @@ impl StandbyBriefings {
         }
     }
 
-    pub fn get(&self, agent: &Agent) -> Option<Context> {
+    pub fn get(&self, agent: &Agent) -> Option<ModelContext> {
         let StandbyBriefing { prompt, text, .. } = self.confirmed(agent.key)?;
         if prompt.is_some_and(|prompt| prompt != agent.prompt) {
             return None;
         }
         let leading = Some(Leading { bytes: text.len(), is_own_part: false });
-        Some(Context { id: Some(text_id(&text)), text: text.into(), leading })
+        Some(ModelContext { id: Some(text_id(&text)), text: text.into(), leading })
     }
 
     fn confirmed(&self, agent: u64) -> Option<StandbyBriefing> {

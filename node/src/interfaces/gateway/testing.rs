@@ -16,7 +16,7 @@ use super::{
     labels::Labels,
     request::ModelRequest,
 };
-use crate::{conversations::receipts::Scope, interfaces::hooks::Context};
+use crate::{conversations::receipts::ReceiptScope, interfaces::hooks::ModelContext};
 
 fn messages(words: &str) -> Vec<Value> {
     let message = |word: &str| {
@@ -42,7 +42,7 @@ pub(super) fn history(words: &str, reply: &str) -> History {
 
 /// A text for the turn at each of these positions.
 pub(super) fn additions(positions: &[usize]) -> Additions {
-    positions.iter().map(|at| (*at, vec![Context { id: None, text: "lesson".into(), leading: None }])).collect()
+    positions.iter().map(|at| (*at, vec![ModelContext { id: None, text: "lesson".into(), leading: None }])).collect()
 }
 
 pub(super) fn labels(headers: &[(&'static str, &'static str)]) -> Labels {
@@ -55,7 +55,7 @@ pub(super) fn labels(headers: &[(&'static str, &'static str)]) -> Labels {
 
 /// A conversation that the daemon knows as "session".
 pub(super) fn conversation(labels: &Labels) -> Conversation {
-    Conversation::new(labels, Channel::new(&Scope::default(), "session".into(), None, "project".into()), true)
+    Conversation::new(labels, Channel::new(&ReceiptScope::default(), "session".into(), None, "project".into()), true)
 }
 
 pub(super) fn with_call<T>(words: &str, labels: &Labels, test: impl FnOnce(&mut Call<'_>) -> T) -> T {

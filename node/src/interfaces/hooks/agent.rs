@@ -18,9 +18,9 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
-use super::{client_error::MissingField, progress::Progress};
+use super::{client_error::MissingField, progress::DeliveryProgress};
 use crate::{
-    conversations::Reply,
+    conversations::EventReply,
     workspace::{
         coding_agents::Agent,
         project::{Project, native},
@@ -29,7 +29,7 @@ use crate::{
 pub(super) use report::Report;
 use state::StateFile;
 use translation::Translation;
-pub(super) use visits::Place;
+pub(super) use visits::EventProject;
 
 /// A hook's input. Fields that no dialect reads, such as Cursor's `user_email`, go no further.
 pub(super) struct Input<'a> {
@@ -85,8 +85,8 @@ impl Input<'_> {
         &self,
         home: &Path,
         project: &Project,
-        progress: &Progress,
-    ) -> Result<Vec<(Report, Place)>, MissingField> {
+        progress: &DeliveryProgress,
+    ) -> Result<Vec<(Report, EventProject)>, MissingField> {
         let mut file = StateFile::lock(home, self.agent, self.session);
         let mut translation = Translation::new(self, &mut file.state);
         match self.agent {
@@ -114,7 +114,7 @@ impl Input<'_> {
     }
 
     /// The object to print, if there is anything to say.
-    pub fn output(&self, reply: &Reply) -> Option<Value> {
+    pub fn output(&self, reply: &EventReply) -> Option<Value> {
         let name = self.event_name;
         let context = if self.takes_context() { reply.context.as_ref() } else { None };
         let mut output = match (context, self.agent) {

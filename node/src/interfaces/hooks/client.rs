@@ -9,22 +9,22 @@ use std::{
 use serde_json::Value;
 
 use super::{
-    agent::{Input, Place, Report, approve, parse_input},
-    client_error::ClientError,
-    deferred::{Daemon, Deferred},
+    agent::{EventProject, Input, Report, approve, parse_input},
+    client_error::HookClientError,
+    deferred::{Daemon, DeferredCommands},
     delivery::{Delivery, Sender},
     failures::FailureLog,
-    progress::Progress,
-    sandbox::{Sandbox, Source, brief_copilot_at_start},
+    progress::DeliveryProgress,
+    sandbox::{HookSource, Sandbox, brief_copilot_at_start},
     starvation::Deadline,
 };
 use crate::{
     api::json::{strip_bom, without_surrogates},
-    conversations::{CheckoutBelow, DropCause, Event, Kind, Origin, Reply, digest},
+    conversations::{CheckoutBelow, DropCause, Event, EventKind, EventReply, Origin, digest},
     environment::Environment,
     interfaces::client::remote::Remote,
     scope::Os,
-    sharing::mailbox::{Drift, SandboxTeams, invitation::Invitation, team_bank},
+    sharing::mailbox::{Drift, SandboxTeams, invitation::TeamInvitation, team_bank},
     timing,
     workspace::{
         coding_agents::{Agent, PROJECT_VARIABLES},
@@ -50,11 +50,11 @@ const SEARCH_LIMIT: Duration = Duration::from_millis(300);
 const MOVES_LIMIT: Duration = Duration::from_millis(150);
 
 /// What a hook's command and its home say about where events go.
-pub(crate) struct Options {
+pub(crate) struct HookOptions {
     pub bank: Option<String>,
     pub remote: Option<Remote>,
     pub environment: Environment,
-    pub source: Source,
+    pub source: HookSource,
     pub sandbox_teams: SandboxTeams,
 }
 
@@ -70,12 +70,12 @@ struct Placed {
 /// Handles the event in `input` and returns the object to print, if any.
 pub(crate) fn run(
     agent: Agent,
-    options: &Options,
+    options: &HookOptions,
     home: &Path,
     input: &[u8],
     start: Instant,
-    progress: &Progress,
-) -> Result<Option<Value>, ClientError> {
+    progress: &DeliveryProgress,
+) -> Result<Option<Value>, HookClientError> {
     let json = parse_json(input)?;
     if let Some(approval) = approve(agent, &json) {
         return Ok(Some(approval));
@@ -91,7 +91,7 @@ pub(crate) fn run(
         sandbox = Some(entered);
     }
     let mut deferred =
-        Deferred::new(Daemon { home, remote: options.remote.as_ref() }, options.environment, sandbox.is_some());
+        DeferredCommands::new(Daemon { home, remote: options.remote.as_ref() }, options.environment, sandbox.is_some());
     let reports = input.reports(home, &project, progress)?;
     let history = ProjectHistory::new(home);
     let bank = options.bank.as_deref();
@@ -126,20 +126,20 @@ pub(crate) fn run(
 
 /// The events for the `reports` of `input`, each with the project that it happened in.
 fn events(
-    reports: Vec<(Report, Place)>,
+    reports: Vec<(Report, EventProject)>,
     bank: Option<&str>,
     input: &Input<'_>,
     project: &Project,
     history: &ProjectHistory,
     is_sandbox: bool,
-    deferred: &mut Deferred<'_>,
-) -> Result<Vec<Placed>, ClientError> {
+    deferred: &mut DeferredCommands<'_>,
+) -> Result<Vec<Placed>, HookClientError> {
     let agent = input.agent;
     let mut events = Vec::new();
     for (mut report, place) in reports {
         let folder = input.folders.first().unwrap_or(&project.root);
         let folder = folder.join(native(report.directory.as_deref().unwrap_or_default()));
-        if let Kind::Tool { action, observation } = &mut report.kind {
+        if let EventKind::Tool { action, observation } = &mut report.kind {
             deferred.complete(action, observation, &folder, project);
         }
         let origin = Origin {
@@ -155,11 +155,11 @@ fn events(
         let mut event = Event::new(event_id(&report)?, origin, report.kind);
         event.subagent = report.subagent;
         event.said = report.said;
-        if event.subagent.is_none() && matches!(event.kind, Kind::Prompt { .. } | Kind::TurnEnd) {
+        if event.subagent.is_none() && matches!(event.kind, EventKind::Prompt { .. } | EventKind::TurnEnd) {
             event.instructions = notes::instructions(&place.project);
         }
         // Steps that are only noticed at a stop get no reply.
-        event.replayed = !input.takes_context() && !matches!(event.kind, Kind::TurnEnd | Kind::SessionEnd);
+        event.replayed = !input.takes_context() && !matches!(event.kind, EventKind::TurnEnd | EventKind::SessionEnd);
         // The end of a turn waits for the disk, and so acknowledges the turn's steps.
         event.urgent = input.takes_context();
         event.read_only = input.is_planning();
@@ -167,9 +167,11 @@ fn events(
             brief_copilot_at_start(input, &mut event);
         }
         let mut below = Vec::new();
-        if !event.replayed && !matches!(event.kind, Kind::SessionStart | Kind::TurnEnd | Kind::SessionEnd) {
+        if !event.replayed
+            && !matches!(event.kind, EventKind::SessionStart | EventKind::TurnEnd | EventKind::SessionEnd)
+        {
             event.loaded = notes::loaded_by(agent, project, input.folders.first());
-            let action = if let Kind::Tool { action, .. } = &event.kind { action.as_str() } else { "" };
+            let action = if let EventKind::Tool { action, .. } = &event.kind { action.as_str() } else { "" };
             let touched = Touched::by(action, &folder);
             let files_in = |project: &Project| touched.in_checkout(project, &history.moves(project));
             event.files = files_in(&place.project);
@@ -193,9 +195,9 @@ fn reply_with_notices(
     events: Vec<Placed>,
     sandbox: Option<&Sandbox>,
     deadline: Deadline,
-) -> Result<Reply, ClientError> {
-    let is_start = events.iter().any(|it| it.event.kind == Kind::SessionStart);
-    let has_prompt = events.iter().any(|it| matches!(it.event.kind, Kind::Prompt { .. }));
+) -> Result<EventReply, HookClientError> {
+    let is_start = events.iter().any(|it| it.event.kind == EventKind::SessionStart);
+    let has_prompt = events.iter().any(|it| matches!(it.event.kind, EventKind::Prompt { .. }));
     let history = ProjectHistory::new(home);
     let mut notices = Vec::new();
     if delivery.is_local()
@@ -225,7 +227,7 @@ fn reply_with_notices(
     }
     // These notices need no daemon, so they are shown even while a new user's daemon is still starting.
     let mut reply = match reply {
-        Err(ClientError::Queued(_)) if !notices.is_empty() => Reply::default(),
+        Err(HookClientError::Queued(_)) if !notices.is_empty() => EventReply::default(),
         reply => reply?,
     };
     reply.notices.extend(notices);
@@ -238,11 +240,11 @@ fn team_invitation(home: &Path, project: &Project) -> Option<String> {
     let file = TeamFile::read(&project.root).ok()??;
     if let Some(drift) = Drift::of(home, project).filter(|drift| *drift != Drift::OtherRemote) {
         let subject = format!("{drift:?} {} {} {:?}", project.name, file.bank, file.remote);
-        let is_due = Invitation::new(home, &blake3::hash(subject.as_bytes()).to_hex()).take();
+        let is_due = TeamInvitation::new(home, &blake3::hash(subject.as_bytes()).to_hex()).take();
         return if is_due { Some(format!("Folklore: {drift}.")) } else { None };
     }
     let has_joined = team_bank(home, project).is_some_and(|bank| bank.starts_with(&file.bank));
-    if has_joined || !Invitation::new(home, &file.bank).take() {
+    if has_joined || !TeamInvitation::new(home, &file.bank).take() {
         return None;
     }
     let how = "To take part, run `folklore team join`. To hear no more of it, add `--dismiss`.";
@@ -254,8 +256,8 @@ fn deliver_all(
     events: Vec<Placed>,
     history: &ProjectHistory,
     deadline: Instant,
-    deliver: impl Fn(Event) -> Result<Reply, ClientError>,
-) -> Result<Reply, ClientError> {
+    deliver: impl Fn(Event) -> Result<EventReply, HookClientError>,
+) -> Result<EventReply, HookClientError> {
     let mut contexts = Vec::new();
     let mut notices = Vec::new();
     let mut failure = None;
@@ -263,7 +265,7 @@ fn deliver_all(
         // The daemon may be on another machine, so only the hook can see that a lesson's file is gone, or that
         // the project uses its package. The event is then sent again with that knowledge, and gets another reply.
         let mut dependencies = Dependencies::at(&project.root, &event.files);
-        if let Kind::Tool { action, observation } = &event.kind {
+        if let EventKind::Tool { action, observation } = &event.kind {
             dependencies = dependencies.with_step(action, observation);
         }
         let reply = loop {
@@ -275,8 +277,10 @@ fn deliver_all(
                 break reply;
             }
             event.uninvolved = match &event.kind {
-                Kind::Tool { action, observation } => dependencies.uninvolved(&event.uses, action, observation),
-                Kind::Prompt { text } | Kind::SubagentStart { text } => dependencies.uninvolved(&event.uses, "", text),
+                EventKind::Tool { action, observation } => dependencies.uninvolved(&event.uses, action, observation),
+                EventKind::Prompt { text } | EventKind::SubagentStart { text } => {
+                    dependencies.uninvolved(&event.uses, "", text)
+                }
                 _ => Vec::new(),
             };
         };
@@ -301,16 +305,16 @@ fn deliver_all(
     let context = if contexts.is_empty() { None } else { Some(contexts.join("\n\n")) };
     match failure {
         Some(error) if context.is_none() => Err(error),
-        _ => Ok(Reply { context, notices, ..Reply::default() }),
+        _ => Ok(EventReply { context, notices, ..EventReply::default() }),
     }
 }
 
-pub(crate) fn read_input(input: impl Read) -> Result<Vec<u8>, ClientError> {
+pub(crate) fn read_input(input: impl Read) -> Result<Vec<u8>, HookClientError> {
     let mut input = input.take(MAX_INPUT_BYTES + 1);
     let mut bytes = Vec::new();
     input.read_to_end(&mut bytes)?;
     if input.limit() == 0 {
-        return Err(ClientError::TooLong(MAX_INPUT_BYTES));
+        return Err(HookClientError::TooLong(MAX_INPUT_BYTES));
     }
     Ok(bytes)
 }
@@ -334,7 +338,7 @@ fn project(input: &Input<'_>) -> io::Result<Option<Project>> {
 fn event_id(report: &Report) -> io::Result<String> {
     Ok(match (&report.call_id, &report.kind) {
         // Some model providers reuse call ids from turn to turn.
-        (Some(call), Kind::Tool { action, observation }) => digest(&[call, action, observation]),
+        (Some(call), EventKind::Tool { action, observation }) => digest(&[call, action, observation]),
         _ => format!("{:016x}", getrandom::u64().map_err(io::Error::other)?),
     })
 }

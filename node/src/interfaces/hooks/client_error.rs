@@ -13,7 +13,7 @@ use crate::{
 pub(crate) struct MissingField(pub &'static str);
 
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum ClientError {
+pub(crate) enum HookClientError {
     #[error("the event is longer than {0} bytes")]
     TooLong(u64),
     #[error("the event is not JSON: {0}")]
@@ -36,7 +36,7 @@ pub(crate) enum ClientError {
     Io(#[from] io::Error),
 }
 
-impl ClientError {
+impl HookClientError {
     /// Why an event is lost if its delivery ends with this error. `None` if it is queued.
     pub fn drop_cause(&self) -> Option<DropCause> {
         match self {

@@ -15,12 +15,12 @@ use std::{
 
 use folklore_fixes::step::exited_observation;
 
-pub(crate) use self::call::{Call, Daemon};
+pub(crate) use self::call::{Daemon, DeferredCommand};
 use self::{call::MARK_START, process::Outcome};
-use super::client_error::ClientError;
+use super::client_error::HookClientError;
 use crate::{
     api::ErrorCode,
-    conversations::Reply,
+    conversations::EventReply,
     environment::Environment,
     timing,
     workspace::project::{Project, native},
@@ -34,7 +34,7 @@ const NOT_REPEATED: &str = "Folklore could not repeat a command outside the sand
     alone in the project's folder, with its text in single quotes, or use the folklore MCP tool.";
 
 /// The deferred commands of one hook call.
-pub(super) struct Deferred<'a> {
+pub(super) struct DeferredCommands<'a> {
     daemon: Daemon<'a>,
     environment: Environment,
     wait: Duration,
@@ -44,7 +44,7 @@ pub(super) struct Deferred<'a> {
     replies: Vec<String>,
 }
 
-impl<'a> Deferred<'a> {
+impl<'a> DeferredCommands<'a> {
     pub fn new(daemon: Daemon<'a>, environment: Environment, is_ci: bool) -> Self {
         let wait = timing::wait(if is_ci { CI_WAIT } else { WAIT });
         Self { daemon, environment, wait, spent: Duration::ZERO, replies: Vec::new() }
@@ -80,20 +80,20 @@ impl<'a> Deferred<'a> {
     }
 
     /// Puts the commands' results before the daemon's text. The agent gets them even if the daemon is late.
-    pub fn add_results(mut self, reply: Result<Reply, ClientError>) -> Result<Reply, ClientError> {
+    pub fn add_results(mut self, reply: Result<EventReply, HookClientError>) -> Result<EventReply, HookClientError> {
         if self.replies.is_empty() {
             return reply;
         }
         let reply = match reply {
-            Err(ClientError::Queued(_)) => Reply::default(),
+            Err(HookClientError::Queued(_)) => EventReply::default(),
             reply => reply?,
         };
         self.replies.extend(reply.context);
-        Ok(Reply { context: Some(self.replies.join("\n\n")), ..reply })
+        Ok(EventReply { context: Some(self.replies.join("\n\n")), ..reply })
     }
 
     /// The calls in a script that printed their mark, and those that `&&` kept from running after such a one.
-    fn find(&self, action: &str, observation: &str, start: &Path) -> Vec<(Call, PathBuf)> {
+    fn find(&self, action: &str, observation: &str, start: &Path) -> Vec<(DeferredCommand, PathBuf)> {
         let mut found = Vec::new();
         // Some clients report the folder in which a script began, and others the one in which it ended.
         let mut folders = vec![start.to_owned()];
@@ -105,7 +105,7 @@ impl<'a> Deferred<'a> {
             {
                 folders.push(folders.last().map_or(start, PathBuf::as_path).join(native(target)));
             }
-            let Some(call) = Call::typed(&command.words) else { continue };
+            let Some(call) = DeferredCommand::typed(&command.words) else { continue };
             let marked = folders.iter().find(|folder| observation.contains(&call.mark(self.daemon, folder)));
             // Without a mark, nothing shows how the shell would have expanded it, or which daemon it is for.
             let is_plain = command.is_literal && command.words[1..] == *call.words();

@@ -14,9 +14,9 @@ use tokio::time::{sleep, timeout_at};
 
 use super::{
     cached_client::CachedClient,
-    client_error::ClientError,
+    client_error::HookClientError,
     outcome::Outcome,
-    progress::{Drops, Fate, Progress},
+    progress::{DeliveryProgress, Drops, Fate},
     queue::Queue,
     starvation::Deadline,
 };
@@ -24,12 +24,12 @@ use crate::{
     api::ApiError,
     config::{Config, environment::STARTED_BY_HOOK, home::Home},
     conversations::{
-        DropCause, Event, Kind, Losses, Reply, Spooled,
+        DropCause, Event, EventKind, EventReply, Losses, Spooled,
         batch::{self, BatchReply, EventBatch},
     },
     embedding::reranker::download_notice,
     interfaces::client::{
-        CallError, Client, detach,
+        Client, DaemonCallError, detach,
         outdated::{self, Outdated},
         remote::{Remote, RemoteError},
     },
@@ -40,7 +40,7 @@ const START_POLL: Duration = Duration::from_millis(20);
 /// The kind of process that has events to deliver.
 pub(super) enum Sender {
     /// A hook counts its drops when it ends.
-    Hook(Progress),
+    Hook(DeliveryProgress),
     Relay,
 }
 
@@ -58,7 +58,7 @@ pub(super) struct Delivery {
     /// A relay to a remote daemon keeps events in its gateway's queue. It only empties the outboxes of earlier releases.
     has_own_queue: bool,
     is_hook: bool,
-    progress: Progress,
+    progress: DeliveryProgress,
     download: Mutex<DownloadNotice>,
 }
 
@@ -81,7 +81,7 @@ impl Delivery {
         let is_hook = matches!(sender, Sender::Hook(_));
         let progress = match sender {
             Sender::Hook(progress) => progress,
-            Sender::Relay => Progress::default(),
+            Sender::Relay => DeliveryProgress::default(),
         };
         Ok(Self {
             home: home.to_owned(),
@@ -101,8 +101,8 @@ impl Delivery {
         !matches!(self.target, Target::Remote(..))
     }
 
-    /// Returns the daemon's reply, or [`ClientError::Queued`] if there is none by `deadline`.
-    pub async fn deliver(&self, mut event: Event, deadline: Deadline) -> Result<Reply, ClientError> {
+    /// Returns the daemon's reply, or [`HookClientError::Queued`] if there is none by `deadline`.
+    pub async fn deliver(&self, mut event: Event, deadline: Deadline) -> Result<EventReply, HookClientError> {
         let time = SystemTime::now();
         let queue = match &self.target {
             Target::Local | Target::CachedLocal(_) => Queue::Spool { home: self.home.clone() },
@@ -115,15 +115,15 @@ impl Delivery {
         let mut reply = self.post_or_queue(&event, time, &queue, deadline).await;
         let mut advice = None;
         if self.is_hook
-            && let Err(ClientError::NotStored(reason)) = &reply
+            && let Err(HookClientError::NotStored(reason)) = &reply
         {
             if event.urgent {
                 advice = timeout_at(deadline.usual.into(), self.advise(event.clone())).await.ok().flatten();
             }
             let queued = queue.push(Spooled { event: event.clone(), reply_lost: true }, time, &self.progress).await;
-            reply = queued.and(Err(ClientError::Queued(reason.clone())));
+            reply = queued.and(Err(HookClientError::Queued(reason.clone())));
         }
-        match reply.as_ref().map_err(ClientError::drop_cause) {
+        match reply.as_ref().map_err(HookClientError::drop_cause) {
             Ok(_) => self.progress.note(&event.id, Fate::Answered),
             Err(Some(cause)) => self.progress.note(&event.id, Fate::Dropped(cause)),
             Err(None) => {}
@@ -144,7 +144,7 @@ impl Delivery {
     }
 
     /// Makes one attempt, and queues nothing. `None` if older events wait, which only [`Self::deliver`] sends first.
-    pub async fn post_batch(&self, client: &Client, batch: &EventBatch) -> Option<Result<BatchReply, CallError>> {
+    pub async fn post_batch(&self, client: &Client, batch: &EventBatch) -> Option<Result<BatchReply, DaemonCallError>> {
         let deadline = batch.events.iter().find_map(|event| event.deadline);
         if self.is_local() {
             return Some(post_until(client, batch::ROUTE, batch, deadline).await);
@@ -169,7 +169,7 @@ impl Delivery {
     }
 
     /// Asks for the reply to an event that could not be recorded. `None` if the daemon gives none.
-    pub async fn advise(&self, mut event: Event) -> Option<Reply> {
+    pub async fn advise(&self, mut event: Event) -> Option<EventReply> {
         event.advice_only = true;
         event.dropped = None;
         if !self.is_local() {
@@ -183,7 +183,7 @@ impl Delivery {
 
     /// Restarts an outdated local daemon in the background, or tells the user how to. Call it once the event is
     /// delivered or spooled.
-    fn handle_outdated(&self, kind: &Kind, reply: Option<&mut Reply>) {
+    fn handle_outdated(&self, kind: &EventKind, reply: Option<&mut EventReply>) {
         let Some(daemon) = Outdated::find(&self.home) else { return };
         let message = if daemon.is_detached && outdated::restart_in_background(&self.home).is_ok() {
             "restarting the outdated daemon; if this message repeats, run 'folklore doctor'".to_owned()
@@ -192,19 +192,19 @@ impl Delivery {
         };
         tracing::warn!("{message}");
         // The user is told only at the start of a conversation.
-        if let (Kind::SessionStart, Some(reply)) = (kind, reply) {
+        if let (EventKind::SessionStart, Some(reply)) = (kind, reply) {
             reply.notices.push(format!("Folklore: {message}"));
         }
     }
 
     /// The notice needs no daemon, so from then on a queued event does not fail the hook, which would discard it.
-    fn with_download_notice(&self, reply: Result<Reply, ClientError>) -> Result<Reply, ClientError> {
+    fn with_download_notice(&self, reply: Result<EventReply, HookClientError>) -> Result<EventReply, HookClientError> {
         let mut download = self.download.lock();
         if matches!(*download, DownloadNotice::Unneeded) {
             return reply;
         }
         let mut reply = match reply {
-            Err(ClientError::Queued(_)) => Reply::default(),
+            Err(HookClientError::Queued(_)) => EventReply::default(),
             reply => reply?,
         };
         if let DownloadNotice::Due(notice) = std::mem::replace(&mut *download, DownloadNotice::Given) {
@@ -214,7 +214,7 @@ impl Delivery {
     }
 
     /// Returns whether this process has started the daemon. Of concurrent hooks, only one does.
-    fn start_daemon(&self) -> Result<bool, ClientError> {
+    fn start_daemon(&self) -> Result<bool, HookClientError> {
         let is_new = Home::open(&self.home).is_err();
         let mut invocation = detach::Invocation::new(&[]);
         invocation.variables.insert(STARTED_BY_HOOK.into(), "1".into());
@@ -234,16 +234,16 @@ impl Delivery {
         time: SystemTime,
         queue: &Queue,
         deadline: Deadline,
-    ) -> Result<Reply, ClientError> {
+    ) -> Result<EventReply, HookClientError> {
         let mut is_queued = false;
         let mut has_started = false;
         let reason = loop {
             match self.attempt(event, queue, deadline).await? {
                 Outcome::Answered(reply) => return Ok(reply),
                 Outcome::Outage(reason) => break reason,
-                Outcome::NotStored(reason) => return Err(ClientError::NotStored(reason)),
+                Outcome::NotStored(reason) => return Err(HookClientError::NotStored(reason)),
                 Outcome::Denied(reason) if queue.is_for_any_token() => break reason,
-                Outcome::Denied(reason) | Outcome::Invalid(reason) => return Err(ClientError::Rejected(reason)),
+                Outcome::Denied(reason) | Outcome::Invalid(reason) => return Err(HookClientError::Rejected(reason)),
                 Outcome::NeedsStart => {}
             }
             if !is_queued {
@@ -256,17 +256,17 @@ impl Delivery {
             }
             if Instant::now() + START_POLL >= deadline.usual {
                 let log = detach::log_path(&self.home);
-                return Err(ClientError::Queued(format!("the daemon is not ready (see {})", log.display())));
+                return Err(HookClientError::Queued(format!("the daemon is not ready (see {})", log.display())));
             }
             sleep(START_POLL).await;
         };
         if !self.has_own_queue {
             queue.push(Spooled { event: event.clone(), reply_lost: true }, time, &self.progress).await?;
         }
-        Err(ClientError::Queued(reason))
+        Err(HookClientError::Queued(reason))
     }
 
-    async fn attempt(&self, event: &Event, queue: &Queue, deadline: Deadline) -> Result<Outcome, ClientError> {
+    async fn attempt(&self, event: &Event, queue: &Queue, deadline: Deadline) -> Result<Outcome, HookClientError> {
         let Some(client) = self.client() else {
             return Ok(match self.target {
                 Target::Local => Outcome::NeedsStart,
@@ -289,7 +289,7 @@ impl Delivery {
 
     /// Posts what waits in the outboxes, and then `event`. Concurrent hooks may post a waiting event twice; the daemon
     /// records it once.
-    async fn flush_and_post(&self, client: &Client, queue: &Queue, event: &Event) -> Result<Outcome, ClientError> {
+    async fn flush_and_post(&self, client: &Client, queue: &Queue, event: &Event) -> Result<Outcome, HookClientError> {
         for outbox in queue.outboxes() {
             // An unusable home must not stop live events.
             for name in outbox.names().unwrap_or_default() {
@@ -320,7 +320,7 @@ impl Delivery {
         if let Some(reason) = error.daemon_failure() {
             return Outcome::NotStored(reason.to_owned());
         }
-        let is_unknown_token = matches!(error, CallError::Status(StatusCode::UNAUTHORIZED, _));
+        let is_unknown_token = matches!(error, DaemonCallError::Status(StatusCode::UNAUTHORIZED, _));
         match &self.target {
             Target::Local => Outcome::of_local_error(client, error),
             Target::CachedLocal(_) => Outcome::Outage(self.handle_error(client, error).message),
@@ -342,7 +342,7 @@ impl Delivery {
     }
 
     /// Words a failed call for the user. A cached client is replaced, because its daemon may have ended.
-    pub fn handle_error(&self, client: &Client, error: CallError) -> ApiError {
+    pub fn handle_error(&self, client: &Client, error: DaemonCallError) -> ApiError {
         if let Target::CachedLocal(cached) = &self.target {
             cached.refresh();
         }
@@ -356,7 +356,7 @@ async fn post_until<T: DeserializeOwned>(
     route: &str,
     body: &impl Serialize,
     deadline: Option<Instant>,
-) -> Result<T, CallError> {
+) -> Result<T, DaemonCallError> {
     let Some(deadline) = deadline else { return client.try_post(route, body).await };
     let wait_ms = deadline.saturating_duration_since(Instant::now()).as_millis();
     client.try_post_with(route, body, (Event::WAIT_HEADER, wait_ms.to_string())).await

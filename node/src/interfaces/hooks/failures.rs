@@ -10,7 +10,7 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 use super::{
-    ClientError,
+    HookClientError,
     files::{self, HOOKS_DIR},
 };
 use crate::{api::TimeMs, privacy::sanitize::redacted, workspace::coding_agents::Agent};
@@ -42,16 +42,16 @@ impl FailureLog {
         Self { failure: dir.join(format!("failure-{name}.json")), fired: dir.join(format!("fired-{name}")) }
     }
 
-    pub fn record(&self, error: &ClientError) {
+    pub fn record(&self, error: &HookClientError) {
         let failure = Failure {
             count: self.read().map_or(1, |earlier| earlier.count.saturating_add(1)),
             time: TimeMs::now(),
             message: match error {
                 // Only these quote a server. Compiling the redaction rules would slow down the other cases.
-                ClientError::Queued(_) | ClientError::Rejected(_) => redacted(&error.to_string()),
+                HookClientError::Queued(_) | HookClientError::Rejected(_) => redacted(&error.to_string()),
                 _ => error.to_string(),
             },
-            queued: matches!(error, ClientError::Queued(_)),
+            queued: matches!(error, HookClientError::Queued(_)),
         };
         let write =
             || -> io::Result<_> { files::stage(&self.failure, &serde_json::to_vec(&failure)?)?.commit_unsynced() };

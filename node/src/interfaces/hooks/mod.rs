@@ -20,12 +20,12 @@ mod sandbox;
 mod starvation;
 mod throttle;
 
-pub(crate) use client_error::ClientError;
-pub(crate) use deferred::{Call, Daemon};
+pub(crate) use client_error::HookClientError;
+pub(crate) use deferred::{Daemon, DeferredCommand};
 pub(crate) use failures::FailureLog;
-pub(crate) use progress::{Drops, Ending, Progress};
-pub(crate) use relay::{Context, Posted, Relay};
-pub(crate) use sandbox::Source;
+pub(crate) use progress::{DeliveryProgress, Drops, HookExit};
+pub(crate) use relay::{ModelContext, Posted, Relay};
+pub(crate) use sandbox::HookSource;
 pub(crate) use starvation::Deadline;
 
 use crate::config::private_files as files;

@@ -3,13 +3,13 @@
 use reqwest::StatusCode;
 
 use crate::{
-    conversations::Reply,
-    interfaces::client::{CallError, Client},
+    conversations::EventReply,
+    interfaces::client::{Client, DaemonCallError},
 };
 
 /// The result of one attempt. A string is the reason to show to the user.
 pub(super) enum Outcome {
-    Answered(Reply),
+    Answered(EventReply),
     /// No daemon has seen the event. The sender should start one and try again.
     NeedsStart,
     /// The daemon is away, slow, failing or due for an upgrade. It may have recorded the event.
@@ -28,23 +28,23 @@ impl Outcome {
     }
 
     /// No refusal of a local daemon is final: it decides about the event when it reads the spool.
-    pub fn of_local_error(client: &Client, error: CallError) -> Self {
+    pub fn of_local_error(client: &Client, error: DaemonCallError) -> Self {
         match error {
-            CallError::Status(_, Some(error)) => Self::Outage(error.message),
-            CallError::Status(status, None) => Self::Outage(status.to_string()),
-            CallError::Transport(error) if error.is_connect() => Self::NeedsStart,
-            CallError::Transport(_) | CallError::Unresponsive => Self::late(client),
+            DaemonCallError::Status(_, Some(error)) => Self::Outage(error.message),
+            DaemonCallError::Status(status, None) => Self::Outage(status.to_string()),
+            DaemonCallError::Transport(error) if error.is_connect() => Self::NeedsStart,
+            DaemonCallError::Transport(_) | DaemonCallError::Unresponsive => Self::late(client),
         }
     }
 
-    pub fn of_remote_error(client: &Client, error: CallError) -> Self {
+    pub fn of_remote_error(client: &Client, error: DaemonCallError) -> Self {
         // The daemon will take the event once it is upgraded.
         if error.is_unknown_request() {
             return Self::Outage(client.explain(error).message);
         }
         match error {
-            CallError::Status(StatusCode::UNAUTHORIZED, _) => Self::Denied(client.explain(error).message),
-            CallError::Status(status, Some(error)) => match status {
+            DaemonCallError::Status(StatusCode::UNAUTHORIZED, _) => Self::Denied(client.explain(error).message),
+            DaemonCallError::Status(status, Some(error)) => match status {
                 // A token for another bank is told that the event's bank does not exist.
                 StatusCode::FORBIDDEN | StatusCode::NOT_FOUND => Self::Denied(error.message),
                 StatusCode::REQUEST_TIMEOUT => Self::Outage(error.message),
@@ -52,11 +52,13 @@ impl Outcome {
                 _ => Self::Outage(error.message),
             },
             // A proxy may answer with any status while the daemon restarts, but not with the daemon's JSON.
-            CallError::Status(status, None) => {
+            DaemonCallError::Status(status, None) => {
                 let reason = format!("{client} answered {status}");
                 if status == StatusCode::PAYLOAD_TOO_LARGE { Self::Invalid(reason) } else { Self::Outage(reason) }
             }
-            CallError::Transport(_) | CallError::Unresponsive => Self::Outage(client.explain(error).message),
+            DaemonCallError::Transport(_) | DaemonCallError::Unresponsive => {
+                Self::Outage(client.explain(error).message)
+            }
         }
     }
 }
@@ -83,16 +85,16 @@ mod tests {
         (Client::find(dir).unwrap(), socket)
     }
 
-    async fn no_connection(client: &Client) -> CallError {
+    async fn no_connection(client: &Client) -> DaemonCallError {
         client.try_get::<()>("status").await.unwrap_err()
     }
 
-    fn from_daemon(status: u16, message: &str) -> CallError {
-        CallError::Status(StatusCode::from_u16(status).unwrap(), Some(ApiError::failed(message)))
+    fn from_daemon(status: u16, message: &str) -> DaemonCallError {
+        DaemonCallError::Status(StatusCode::from_u16(status).unwrap(), Some(ApiError::failed(message)))
     }
 
-    fn from_proxy(status: u16) -> CallError {
-        CallError::Status(StatusCode::from_u16(status).unwrap(), None)
+    fn from_proxy(status: u16) -> DaemonCallError {
+        DaemonCallError::Status(StatusCode::from_u16(status).unwrap(), None)
     }
 
     fn describe(outcome: Outcome) -> String {
@@ -112,7 +114,7 @@ mod tests {
         let (client, _socket) = client_without_daemon(dir.path());
         for (error, expected) in [
             (no_connection(&client).await, "needs start"),
-            (CallError::Unresponsive, "outage: the daemon (pid 7) did not answer in time"),
+            (DaemonCallError::Unresponsive, "outage: the daemon (pid 7) did not answer in time"),
             (from_daemon(400, "unknown field"), "outage: unknown field"),
             (from_daemon(401, "wrong token"), "outage: wrong token"),
             (from_daemon(404, "no such bank"), "outage: no such bank"),
@@ -129,7 +131,7 @@ mod tests {
         let (client, _socket) = client_without_daemon(dir.path());
         for (error, start) in [
             (no_connection(&client).await, "outage"),
-            (CallError::Unresponsive, "outage"),
+            (DaemonCallError::Unresponsive, "outage"),
             (from_daemon(400, "unknown field"), "outage"),
             (from_daemon(400, "empty id"), "invalid: empty id"),
             (from_daemon(401, "wrong token"), "denied"),

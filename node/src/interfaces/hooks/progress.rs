@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::files::{self, HOOKS_DIR};
-use crate::conversations::{DropCause, Event, Kind, Losses, Origin, digest};
+use crate::conversations::{DropCause, Event, EventKind, Losses, Origin, digest};
 
 /// The lost replies that are kept for a session. The earliest stay, because the first may have been the briefing.
 const MAX_LOST_REPLIES: usize = 8;
@@ -61,7 +61,7 @@ impl LostReply {
     /// An event that takes back the reply and records no step. If the daemon has never heard of the conversation, it
     /// also begins that, so that the briefing is due.
     fn into_event(self, origin: &Origin) -> Event {
-        let mut event = Event::new(self.event, origin.clone(), Kind::SubagentStart { text: String::new() });
+        let mut event = Event::new(self.event, origin.clone(), EventKind::SubagentStart { text: String::new() });
         event.subagent = self.subagent;
         event.replayed = true;
         event
@@ -94,7 +94,7 @@ struct State {
 
 /// How a hook call has ended.
 #[derive(Clone, Copy, PartialEq)]
-pub(crate) enum Ending {
+pub(crate) enum HookExit {
     /// Its output, if it has any, has reached the client.
     Replied,
     Failed,
@@ -104,9 +104,9 @@ pub(crate) enum Ending {
 
 /// Shared by the thread that works on a call and the one that may abandon it.
 #[derive(Clone, Default)]
-pub(crate) struct Progress(Arc<Mutex<State>>);
+pub(crate) struct DeliveryProgress(Arc<Mutex<State>>);
 
-impl Progress {
+impl DeliveryProgress {
     /// For a call whose reply reaches the agent, and so can make up for the session's lost replies.
     pub(super) fn track_replies(&self, home: &Path, agent: &str, session: &str) {
         // The file expires with the other state in its folder.
@@ -151,18 +151,18 @@ impl Progress {
     }
 
     /// What the call has lost by its `ending`. `None` if it has lost nothing, which is usual.
-    pub fn casualties(&self, ending: Ending) -> Option<Casualties> {
+    pub fn casualties(&self, ending: HookExit) -> Option<Casualties> {
         let state = self.0.lock();
         let mut dropped = vec![DropCause::Refused; state.omitted];
         let mut replies = Vec::new();
-        if state.events.is_none() && ending == Ending::Abandoned {
+        if state.events.is_none() && ending == HookExit::Abandoned {
             dropped.push(DropCause::Deadline);
             replies.push(LostReply { event: UNREAD_EVENT.into(), subagent: None });
         }
         for Tracked { reply, role, fate } in state.events.iter().flatten() {
             let is_reply_lost = match fate {
                 Fate::Undelivered => true,
-                Fate::Answered => *role == Role::Awaited && ending != Ending::Replied,
+                Fate::Answered => *role == Role::Awaited && ending != HookExit::Replied,
                 Fate::Queued => false,
                 Fate::Dropped(cause) => *cause != DropCause::Refused,
             };
@@ -226,16 +226,16 @@ mod tests {
     fn a_call_loses_the_events_that_were_not_stored_and_the_replies_that_were_not_shown() {
         use DropCause::{Deadline, Queue, Refused};
         for (fates, ending, dropped, is_reply_lost) in [
-            (vec![Fate::Answered], Ending::Replied, vec![], false),
-            (vec![Fate::Answered], Ending::Abandoned, vec![], true),
-            (vec![Fate::Queued], Ending::Abandoned, vec![], false),
-            (vec![], Ending::Abandoned, vec![Deadline], true),
-            (vec![Fate::Dropped(Queue)], Ending::Failed, vec![Queue], true),
-            (vec![Fate::Dropped(Refused)], Ending::Failed, vec![Refused], false),
-            (vec![Fate::Answered, Fate::Dropped(Queue)], Ending::Failed, vec![], true),
+            (vec![Fate::Answered], HookExit::Replied, vec![], false),
+            (vec![Fate::Answered], HookExit::Abandoned, vec![], true),
+            (vec![Fate::Queued], HookExit::Abandoned, vec![], false),
+            (vec![], HookExit::Abandoned, vec![Deadline], true),
+            (vec![Fate::Dropped(Queue)], HookExit::Failed, vec![Queue], true),
+            (vec![Fate::Dropped(Refused)], HookExit::Failed, vec![Refused], false),
+            (vec![Fate::Answered, Fate::Dropped(Queue)], HookExit::Failed, vec![], true),
         ] {
-            let event = Event { urgent: true, ..Event::new("id".into(), Origin::default(), Kind::Compacted) };
-            let progress = Progress::default();
+            let event = Event { urgent: true, ..Event::new("id".into(), Origin::default(), EventKind::Compacted) };
+            let progress = DeliveryProgress::default();
             progress.track(&[&event]);
             fates.into_iter().for_each(|fate| progress.note("id", fate));
             let lost = progress.casualties(ending).map(|lost| (lost.dropped, !lost.replies.is_empty()));

@@ -7,9 +7,9 @@ use std::{
 };
 
 use super::{
-    client_error::ClientError,
+    client_error::HookClientError,
     files::{self, FileError},
-    progress::{Fate, Progress},
+    progress::{DeliveryProgress, Fate},
 };
 use crate::{
     config::home::Home,
@@ -50,7 +50,12 @@ impl Queue {
     }
 
     /// Stores an event that happened at `time`, without blocking the runtime.
-    pub async fn push(&self, mut spooled: Spooled, time: SystemTime, progress: &Progress) -> Result<(), ClientError> {
+    pub async fn push(
+        &self,
+        mut spooled: Spooled,
+        time: SystemTime,
+        progress: &DeliveryProgress,
+    ) -> Result<(), HookClientError> {
         // A system prompt is never written to disk.
         spooled.event.operator = None;
         spooled.event.handoff = None;

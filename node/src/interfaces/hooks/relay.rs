@@ -16,7 +16,7 @@ use serde::{
 use tokio::time::timeout;
 
 use super::{
-    client_error::ClientError,
+    client_error::HookClientError,
     delivery::{Delivery, Sender},
     starvation::Deadline,
     throttle::Throttle,
@@ -24,7 +24,7 @@ use super::{
 use crate::{
     api::{ApiError, ApiResult, ErrorCode, GradeRequest, Graded, ScriptRequest, ScriptResponse},
     conversations::{
-        DropCause, Ended, Ending, Event, Reply,
+        ConversationEnd, ConversationEnded, DropCause, Event, EventReply,
         batch::{BatchReply, EventBatch},
         digest,
         gateways::{self, GatewayReply, GatewayRequest},
@@ -32,7 +32,7 @@ use crate::{
         standby_files::{self, StandbyFiles},
     },
     environment::Environment,
-    interfaces::client::{CallError, Client, remote::Remote},
+    interfaces::client::{Client, DaemonCallError, remote::Remote},
 };
 
 /// After this time an event is spooled.
@@ -46,7 +46,7 @@ const REPEAT_INTERVAL: Duration = Duration::from_secs(60);
 
 /// What became of a message for the daemon.
 pub(crate) enum Posted {
-    Answered(Reply),
+    Answered(EventReply),
     /// The home's daemon will read it from its spool.
     Spooled,
     /// It is counted as lost.
@@ -57,7 +57,7 @@ pub(crate) enum Posted {
 
 /// A text for the model.
 #[derive(Debug, Clone)]
-pub(crate) struct Context {
+pub(crate) struct ModelContext {
     /// The id for receipts.
     pub id: Option<u64>,
     pub text: Arc<str>,
@@ -119,7 +119,7 @@ impl Relay {
             Err(error) => error,
         };
         self.warn(&error);
-        if let ClientError::NotStored(reason) = &error {
+        if let HookClientError::NotStored(reason) = &error {
             self.note_failure(reason);
             return Posted::Unanswered;
         }
@@ -151,7 +151,7 @@ impl Relay {
     }
 
     /// Asks for the reply to an event that could not be recorded. `None` if the daemon gives none.
-    pub async fn advise(&self, event: Event) -> Option<Reply> {
+    pub async fn advise(&self, event: Event) -> Option<EventReply> {
         self.delivery.advise(event).await
     }
 
@@ -165,7 +165,7 @@ impl Relay {
     }
 
     /// Logs a call that must be repeated.
-    fn handle_error(&self, client: &Client, error: CallError) {
+    fn handle_error(&self, client: &Client, error: DaemonCallError) {
         if let Some(reason) = error.daemon_failure() {
             self.note_failure(reason);
         }
@@ -182,10 +182,10 @@ impl Relay {
     }
 
     /// The daemon's own error, unless that is about the gateway's token, or may pass with time or with an upgrade.
-    fn refusal(&self, client: &Client, error: CallError) -> Option<ApiError> {
+    fn refusal(&self, client: &Client, error: DaemonCallError) -> Option<ApiError> {
         let needs_upgrade = error.is_unknown_request();
         match error {
-            CallError::Status(status, Some(error))
+            DaemonCallError::Status(status, Some(error))
                 if status != StatusCode::UNAUTHORIZED && error.code != ErrorCode::Failed && !needs_upgrade =>
             {
                 Some(error)
@@ -211,10 +211,10 @@ impl Relay {
     async fn call<T: DeserializeOwned + Default>(&self, operation: &str, request: &impl Serialize) -> Option<T> {
         let client = self.delivery.client()?;
         let result = timeout(CALL_TIMEOUT, client.try_post(operation, request)).await.ok()?;
-        let needs_upgrade = result.as_ref().is_err_and(CallError::is_unknown_request);
+        let needs_upgrade = result.as_ref().is_err_and(DaemonCallError::is_unknown_request);
         match result {
             Ok(answer) => Some(answer),
-            Err(CallError::Status(
+            Err(DaemonCallError::Status(
                 StatusCode::BAD_REQUEST | StatusCode::NOT_FOUND | StatusCode::PAYLOAD_TOO_LARGE,
                 Some(error),
             )) if !needs_upgrade => {
@@ -234,7 +234,7 @@ impl Relay {
     }
 
     /// `None` if the daemon has not stored the end yet, and an error if no retry helps.
-    pub async fn end(&self, ending: Ending) -> Option<ApiResult<Ended>> {
+    pub async fn end(&self, ending: ConversationEnd) -> Option<ApiResult<ConversationEnded>> {
         let client = self.delivery.client()?;
         match timeout(END_TIMEOUT, client.try_post("hook/end", &ending)).await.ok()? {
             Ok(ended) => Some(Ok(ended)),
@@ -263,7 +263,11 @@ impl Relay {
         answer.map_err(|_| unanswered("it does not answer"))?.map_err(|error| {
             let needs_upgrade = error.is_unknown_request();
             match error {
-                CallError::Status(status, Some(error)) if status != StatusCode::UNAUTHORIZED && !needs_upgrade => error,
+                DaemonCallError::Status(status, Some(error))
+                    if status != StatusCode::UNAUTHORIZED && !needs_upgrade =>
+                {
+                    error
+                }
                 error => unanswered(&self.delivery.handle_error(&client, error).message),
             }
         })
@@ -285,7 +289,7 @@ impl Relay {
         }
         match answer {
             Ok(_) => Some(true),
-            Err(CallError::Status(status, Some(_))) if status.is_client_error() => Some(false),
+            Err(DaemonCallError::Status(status, Some(_))) if status.is_client_error() => Some(false),
             Err(error) => {
                 self.handle_error(&own, error);
                 None

@@ -15,7 +15,7 @@ use tokio::time::{Instant, timeout_at};
 use super::{agent::Input, delivery::Delivery, files::HOOKS_DIR, starvation::Deadline};
 use crate::{
     api::{ApiError, ApiResult, MailboxList, MailboxRequest, MailboxStatus},
-    conversations::{Event, Kind, digest},
+    conversations::{Event, EventKind, digest},
     timing,
     workspace::coding_agents::Agent,
 };
@@ -31,7 +31,7 @@ const COPILOT_CLOUD: &str = "COPILOT_AGENT_PROMPT";
 
 /// Which settings a hook's command comes from.
 #[derive(Clone, Copy)]
-pub(crate) enum Source {
+pub(crate) enum HookSource {
     Repository,
     Machine,
 }
@@ -53,8 +53,8 @@ pub(super) struct Sandbox {
 }
 
 impl Sandbox {
-    /// `None` if the hooks of the other [`Source`] handle this session.
-    pub fn enter(home: &Path, bank: String, input: &Input<'_>, source: Source, start: Instant) -> Option<Self> {
+    /// `None` if the hooks of the other [`HookSource`] handle this session.
+    pub fn enter(home: &Path, bank: String, input: &Input<'_>, source: HookSource, start: Instant) -> Option<Self> {
         let is_first = match claim_session(home, input, source) {
             Ok(Claim::Taken) => return None,
             Ok(Claim::New) => true,
@@ -133,8 +133,8 @@ pub(super) fn brief_copilot_at_start(input: &Input<'_>, event: &mut Event) {
     }
     match event.kind {
         // Without a subagent's id, this briefs the main agent and records no step.
-        Kind::SessionStart => event.kind = Kind::SubagentStart { text: input.initial_prompt().to_owned() },
-        Kind::Prompt { .. } if std::env::var_os(COPILOT_CLOUD).is_some() => event.replayed = true,
+        EventKind::SessionStart => event.kind = EventKind::SubagentStart { text: input.initial_prompt().to_owned() },
+        EventKind::Prompt { .. } if std::env::var_os(COPILOT_CLOUD).is_some() => event.replayed = true,
         _ => {}
     }
 }
@@ -150,15 +150,15 @@ enum Claim {
 /// A service may load the repository's hooks, the user's, or both. The first to be called handles the whole session.
 ///
 /// The file expires with the other state in its folder.
-fn claim_session(home: &Path, input: &Input<'_>, source: Source) -> io::Result<Claim> {
+fn claim_session(home: &Path, input: &Input<'_>, source: HookSource) -> io::Result<Claim> {
     let dir = home.join(HOOKS_DIR).join("clients");
     private::create_dir(&dir)?;
     let path = dir.join(digest(&[input.agent.name(), input.session, "source"]));
     let mut file = private::options().create(true).read(true).write(true).open(path)?;
     lock::acquire(&file)?;
     let (own, other) = match source {
-        Source::Repository => ("repository", "machine"),
-        Source::Machine => ("machine", "repository"),
+        HookSource::Repository => ("repository", "machine"),
+        HookSource::Machine => ("machine", "repository"),
     };
     let mut holder = String::new();
     file.read_to_string(&mut holder)?;

@@ -21,7 +21,7 @@ const MIN_BYTES_PER_SECOND: u32 = 8 * 1024;
 const MAX_LAG: Duration = Duration::from_secs(5);
 const DISCARD_TIMEOUT: Duration = Duration::from_secs(2);
 
-pub(super) type Reply = Result<Response, RequestError>;
+pub(super) type HttpReply = Result<Response, RequestError>;
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum RequestError {

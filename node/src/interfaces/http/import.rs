@@ -19,7 +19,7 @@ use tokio_util::{io::StreamReader, sync::CancellationToken};
 use tracing::Instrument;
 
 use super::{
-    body::{Reply, RequestError, parse_json, with_type},
+    body::{HttpReply, RequestError, parse_json, with_type},
     calls::Calls,
     operation::Call,
 };
@@ -40,13 +40,13 @@ pub(super) const NDJSON: &str = "application/x-ndjson";
 const MAX_WAITING_EVENTS: usize = 16;
 
 /// Imports files that the daemon can read.
-pub(super) async fn paths(s: Authorized, Call { body, calls, .. }: Call) -> Reply {
+pub(super) async fn paths(s: Authorized, Call { body, calls, .. }: Call) -> HttpReply {
     let request = parse(&body.read_all().await?)?;
     start(calls, |events| async move { s.call(false, import(&s, request, None, events)).await }).await
 }
 
 /// Imports the files in the request body, once all of them have arrived.
-pub(super) async fn upload(s: Authorized, Call { body, calls, .. }: Call) -> Reply {
+pub(super) async fn upload(s: Authorized, Call { body, calls, .. }: Call) -> HttpReply {
     let mut body_error = None;
     let chunks = stream::try_unfold(body, |mut body| async { Ok(body.chunk().await?.map(|chunk| (chunk, body))) });
     let chunks = chunks.map_err(|error: RequestError| {
@@ -107,7 +107,7 @@ async fn import(
 /// Starts an import and streams its events. A failure before the first event is an ordinary error response; after that,
 /// the last line carries the result. A client disconnect or daemon shutdown closes the channel, which stops the import
 /// at the current file.
-pub(super) async fn start<F>(calls: Calls, import: impl FnOnce(Events) -> F) -> Reply
+pub(super) async fn start<F>(calls: Calls, import: impl FnOnce(Events) -> F) -> HttpReply
 where
     F: Future<Output = ApiResult<ImportReport>> + Send + 'static,
 {

@@ -35,7 +35,7 @@ pub(crate) use environments::in_header as environment_in;
 pub(crate) use proxy::ProxyListener;
 pub(crate) use remote::RemoteListener;
 pub(crate) use routes::call;
-pub(crate) use server::Server;
+pub(crate) use server::HttpServer;
 pub use token::Token;
 
 use crate::api::{MAX_INDUCED_ANSWER_BYTES, MAX_RECALL_QUERY_BYTES};

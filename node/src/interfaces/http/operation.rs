@@ -14,7 +14,7 @@ use tracing::Instrument;
 
 use super::{
     MAX_BODY_BYTES,
-    body::{LimitedBody, Reply, json_response, parse_json, to_json},
+    body::{HttpReply, LimitedBody, json_response, parse_json, to_json},
     budget,
     calls::Calls,
     environments::{self, Treatment},
@@ -81,7 +81,7 @@ pub(super) struct Input {
 }
 
 type JsonHandler = Box<dyn Fn(Authorized, Input) -> BoxFuture<'static, ApiResult<String>> + Send + Sync>;
-type StreamHandler = fn(Authorized, Call) -> BoxFuture<'static, Reply>;
+type StreamHandler = fn(Authorized, Call) -> BoxFuture<'static, HttpReply>;
 
 enum Handler {
     Public(fn(&Extensions) -> Response),
@@ -247,7 +247,7 @@ impl Route {
     }
 
     /// Checks the permission before reading the body, so that a refused request is not waited for.
-    pub async fn handle(&'static self, mut request: Request, calls: Calls) -> Reply {
+    pub async fn handle(&'static self, mut request: Request, calls: Calls) -> HttpReply {
         let mut extensions = std::mem::take(request.extensions_mut());
         let caller = extensions.remove::<Caller>().ok_or_else(|| ApiError::refused("no token"));
         let call = Call::new(self, request, calls);

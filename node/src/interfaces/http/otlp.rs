@@ -10,7 +10,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::{
     MAX_BODY_BYTES,
-    body::{LimitedBody, Reply, RequestError, reply_error, with_type},
+    body::{HttpReply, LimitedBody, RequestError, reply_error, with_type},
     budget,
     environments::{self, Treatment},
     operation::{Call, Content, Route, streamed},
@@ -56,7 +56,7 @@ pub(super) fn routes() -> Vec<Route> {
     routes.map(|route| route.header(PASS_MARK_HEADER, pass_mark)).into()
 }
 
-async fn receive(s: Authorized, call: Call, signal: Signal) -> Reply {
+async fn receive(s: Authorized, call: Call, signal: Signal) -> HttpReply {
     match store_export(s, call, signal).await {
         Err(RequestError::TooLarge(limit)) => Ok(reply_error(StatusCode::PAYLOAD_TOO_LARGE, &too_large(limit, signal))),
         reply => reply,
@@ -73,7 +73,7 @@ fn too_large(limit: usize, signal: Signal) -> ApiError {
     ))
 }
 
-async fn store_export(s: Authorized, Call { headers, mut body, calls }: Call, signal: Signal) -> Reply {
+async fn store_export(s: Authorized, Call { headers, mut body, calls }: Call, signal: Signal) -> HttpReply {
     let limit = s.conversations.settings.otlp_request_bytes as usize;
     body.set_limit(limit);
     let encoding = encoding(&headers)?;

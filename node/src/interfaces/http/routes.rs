@@ -22,7 +22,7 @@ use serde_json::{Map, Value};
 use super::{
     MAX_ANSWER_BODY_BYTES, MAX_PROMPT_BODY_BYTES, MAX_RECALL_BODY_BYTES, MAX_SCANNED_BODY_BYTES, MAX_STATE_BODY_BYTES,
     MAX_STEP_BODY_BYTES, MAX_TEACH_BYTES, MAX_THREAD_BODY_BYTES,
-    body::{Reply, error_response, parse_json, reply, with_type},
+    body::{HttpReply, error_response, parse_json, reply, with_type},
     environments::Treatment::{ProductionOnly, Unaffected, Within, WithinNamed},
     import, openapi,
     operation::{Call, Content, Input, Route, deletion, get, post, post_async, post_input, public, streamed},
@@ -47,7 +47,7 @@ use crate::{
     },
     memory::{Readable, Services, retention::Retention},
     privacy::sanitize::resolve_references,
-    stats::{errors::Source, metrics::to_prometheus_text},
+    stats::{errors::ErrorSource, metrics::to_prometheus_text},
     workspace::project,
 };
 
@@ -506,7 +506,7 @@ fn context(s: &Authorized, mut request: api::ContextRequest) -> ApiResult<api::C
     s.contexts.select(&request)
 }
 
-async fn hook(s: Authorized, input: Input) -> ApiResult<conversations::Reply> {
+async fn hook(s: Authorized, input: Input) -> ApiResult<conversations::EventReply> {
     let deadline = reply_deadline(&input.headers)?;
     s.blocking(move |s| {
         let mut event = s.confine(parse_json(&input.body)?)?;
@@ -539,9 +539,9 @@ fn reply_deadline(headers: &HeaderMap) -> ApiResult<Option<Instant>> {
     }
 }
 
-fn hook_end(s: &Authorized, ending: conversations::Ending) -> ApiResult<conversations::Ended> {
+fn hook_end(s: &Authorized, ending: conversations::ConversationEnd) -> ApiResult<conversations::ConversationEnded> {
     ending.judge.iter().try_for_each(|_| s.require(ChooseModel))?;
-    s.grades().end_for_gateway(conversations::Ending { event: s.confine(ending.event)?, ..ending })
+    s.grades().end_for_gateway(conversations::ConversationEnd { event: s.confine(ending.event)?, ..ending })
 }
 
 async fn gateway_call(
@@ -721,8 +721,12 @@ async fn induce_answer(s: Authorized, request: api::InduceAnswerRequest) -> ApiR
 }
 
 /// An error line is part of a step, and needs the same permission.
-fn error_sources(s: &Authorized) -> Vec<Source> {
-    let sources = [(Source::Query, ReadSteps), (Source::Run, ReadSteps), (Source::Conversation, ReadConversations)];
+fn error_sources(s: &Authorized) -> Vec<ErrorSource> {
+    let sources = [
+        (ErrorSource::Query, ReadSteps),
+        (ErrorSource::Run, ReadSteps),
+        (ErrorSource::Conversation, ReadConversations),
+    ];
     sources.into_iter().filter(|it| s.require(it.1).is_ok()).map(|(source, _)| source).collect()
 }
 
@@ -765,7 +769,7 @@ fn count_scanned(s: &Authorized, request: api::ScannedErrors) -> ApiResult<Empty
 }
 
 /// Responds with the metrics, in the format that the client accepts.
-async fn metrics(s: Authorized, call: Call) -> Reply {
+async fn metrics(s: Authorized, call: Call) -> HttpReply {
     let encode = async move { s.call(false, s.blocking(|s| s.metrics())).await };
     let text = call.calls.run(encode.boxed()).await?;
     let mut accepted = call.headers.get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok());

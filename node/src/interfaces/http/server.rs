@@ -36,7 +36,7 @@ use crate::{
 };
 
 /// The daemon's HTTP server.
-pub(crate) struct Server {
+pub(crate) struct HttpServer {
     pub local: TcpListener,
     pub remote: Option<RemoteListener>,
     /// The per-start token.
@@ -46,7 +46,7 @@ pub(crate) struct Server {
     pub extra: Router,
 }
 
-impl Server {
+impl HttpServer {
     /// Serves until `stop` is cancelled, then gives in-flight calls a grace period to finish.
     pub(crate) async fn run(self, stop: CancellationToken) -> io::Result<()> {
         let Self { local, remote, token, authority, extra } = self;

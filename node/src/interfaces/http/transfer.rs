@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::Instrument;
 
 use super::{
-    body::{Reply, parse_json, reply, with_type},
+    body::{HttpReply, parse_json, reply, with_type},
     calls::Calls,
     environments::Treatment,
     import::NDJSON,
@@ -66,7 +66,7 @@ fn binary(media_type: &'static str) -> Content {
     Content { media_type, schema: |_| schemars::json_schema!({"type": "string", "format": "binary"}) }
 }
 
-async fn export(s: Authorized, Call { body, calls, .. }: Call) -> Reply {
+async fn export(s: Authorized, Call { body, calls, .. }: Call) -> HttpReply {
     let request: api::ExportRequest = parse_json(&body.read_all().await?)?;
     let name = request.bank.clone();
     let incomplete = count_incomplete(&s, move |s| exported_banks(s, name.as_deref())).await?;
@@ -104,7 +104,7 @@ async fn count_incomplete(
     s.call(false, s.blocking(count)).await
 }
 
-fn with_incomplete(reply: Reply, banks: usize) -> Reply {
+fn with_incomplete(reply: HttpReply, banks: usize) -> HttpReply {
     let mut response = reply?;
     if banks > 0 {
         response.headers_mut().insert(INCOMPLETE_HEADER, banks.into());
@@ -112,7 +112,7 @@ fn with_incomplete(reply: Reply, banks: usize) -> Reply {
     Ok(response)
 }
 
-async fn write_bundle(s: Authorized, Call { body, calls, .. }: Call) -> Reply {
+async fn write_bundle(s: Authorized, Call { body, calls, .. }: Call) -> HttpReply {
     let api::BundleRequest { bank } = parse_json(&body.read_all().await?)?;
     let name = bank.clone();
     let incomplete = count_incomplete(&s, move |s| Ok(vec![s.banks.resolve(name.as_deref())?])).await?;
@@ -132,7 +132,7 @@ async fn send(
     media_type: &'static str,
     watch_reads: bool,
     write: impl FnOnce(&Authorized, &mut dyn Write) -> ApiResult<()> + Send + 'static,
-) -> Reply {
+) -> HttpReply {
     let (chunks, mut received) = mpsc::channel(QUEUED_CHUNKS);
     let mut sink =
         Sink { buffer: Vec::new(), chunks: chunks.clone(), runtime: Handle::current(), stop: calls.stop.clone() };
@@ -180,7 +180,7 @@ impl Write for Sink {
 }
 
 /// The bundle is spooled to disk, so that its checksum is verified before any record is admitted.
-async fn read_bundle(s: Authorized, Call { mut body, calls, .. }: Call) -> Reply {
+async fn read_bundle(s: Authorized, Call { mut body, calls, .. }: Call) -> HttpReply {
     let failed = cannot("receive the bundle");
     let mut file = tokio::fs::File::from_std(tempfile::tempfile_in(s.banks.home.dir()).map_err(&failed)?);
     while let Some(chunk) = body.chunk().await? {

@@ -5,7 +5,7 @@ use std::path::Path;
 use jsonc_parser::cst::{CstInputValue, CstNode};
 
 use super::{
-    HookCommand, InstallError, Scope, SettingsFile, hook_entries::is_blank, hooks_file, locations::settings_dir,
+    HookCommand, InstallError, InstallScope, SettingsFile, hook_entries::is_blank, hooks_file, locations::settings_dir,
     mcp_entry::NAME, mcp_file, own_file,
 };
 use crate::workspace::coding_agents::Agent;
@@ -15,7 +15,7 @@ const POLICY_PATHS: &str = "policyPaths";
 /// Adds the approvals, or with `None` removes them. Returns whether a file changes.
 pub(super) fn set(
     agent: Agent,
-    scope: Scope<'_>,
+    scope: InstallScope<'_>,
     hook: Option<&HookCommand>,
     dry_run: bool,
 ) -> Result<bool, InstallError> {

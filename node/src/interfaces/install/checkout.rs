@@ -1,6 +1,6 @@
 //! The part of a project's installation that stays in git's own directory, which no clone receives.
 //!
-//! Files that the repository may track get a portable command. It does nothing unless it finds a [`Setup`] here.
+//! Files that the repository may track get a portable command. It does nothing unless it finds a [`CheckoutSetup`] here.
 
 use std::{
     fs,
@@ -25,7 +25,7 @@ pub(super) const FLAG: &str = "--checkout";
 
 /// The options that a portable command leaves out.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Setup {
+pub(crate) struct CheckoutSetup {
     pub data: PathBuf,
     pub url: Option<String>,
     pub ca_file: Option<PathBuf>,
@@ -36,7 +36,7 @@ pub(crate) struct Setup {
     pub ci: bool,
 }
 
-impl Setup {
+impl CheckoutSetup {
     pub(crate) fn of_sandbox(data: PathBuf) -> Self {
         Self { data, url: None, ca_file: None, bank: None, ci: true }
     }
@@ -94,7 +94,7 @@ impl Checkout {
     }
 
     /// Saves the folder's setup, or with `None` removes it. Returns whether that is a change.
-    pub fn set_up(&self, agent: Agent, setup: Option<&Setup>, dry_run: bool) -> Result<bool, InstallError> {
+    pub fn set_up(&self, agent: Agent, setup: Option<&CheckoutSetup>, dry_run: bool) -> Result<bool, InstallError> {
         let path = self.setup_file(agent, &self.folder);
         let original = settings_file::read(&path)?;
         match setup {

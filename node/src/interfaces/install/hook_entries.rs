@@ -14,7 +14,7 @@ use jsonc_parser::{
     json,
 };
 
-use super::{InstallError, Scope, SettingsFile, Setup, checkout, hooks_file, own_file, shell};
+use super::{CheckoutSetup, InstallError, InstallScope, SettingsFile, checkout, hooks_file, own_file, shell};
 use crate::{
     interfaces::client::remote::Remote,
     workspace::{coding_agents::Agent, project::Platform},
@@ -151,7 +151,7 @@ pub(crate) struct InstalledHook {
     /// The events that run it.
     pub events: BTreeSet<String>,
     /// The options of a portable command.
-    setup: Option<Setup>,
+    setup: Option<CheckoutSetup>,
 }
 
 impl InstalledHook {
@@ -160,7 +160,7 @@ impl InstalledHook {
     }
 
     pub(crate) fn option(&self, flag: &str) -> Option<&str> {
-        if let Some(Setup { data, url, bank, .. }) = &self.setup {
+        if let Some(CheckoutSetup { data, url, bank, .. }) = &self.setup {
             let options = [("--data", data.to_str()), ("--url", url.as_deref()), ("--bank", bank.as_deref())];
             return options.into_iter().find(|(name, _)| *name == flag)?.1;
         }
@@ -175,16 +175,17 @@ pub(crate) fn installed_hooks(agent: Agent) -> Vec<InstalledHook> {
     let mut found = BTreeMap::<_, BTreeSet<_>>::new();
     let dir = std::env::current_dir().unwrap_or_default();
     let root = crate::workspace::project::Project::of(&dir).root;
-    let in_project = |dir| [Some(Scope::Folder(dir)), (agent == Agent::ClaudeCode).then_some(Scope::Local(dir))];
+    let in_project =
+        |dir| [Some(InstallScope::Folder(dir)), (agent == Agent::ClaudeCode).then_some(InstallScope::Local(dir))];
     let scopes = [dir.as_path(), &root].into_iter().flat_map(in_project).flatten();
-    for path in [Scope::User].into_iter().chain(scopes).flat_map(|scope| hooks_file(agent, scope)) {
+    for path in [InstallScope::User].into_iter().chain(scopes).flat_map(|scope| hooks_file(agent, scope)) {
         for (event, words) in handlers(&path, agent).unwrap_or_default() {
             found.entry((path.clone(), words)).or_default().insert(event);
         }
     }
     let hook = |((settings, words), events): ((_, Vec<String>), _)| {
         let is_portable = words.iter().any(|word| word == checkout::FLAG);
-        let setup = if is_portable { Some(Setup::find(agent, &dir)?) } else { None };
+        let setup = if is_portable { Some(CheckoutSetup::find(agent, &dir)?) } else { None };
         Some(InstalledHook { settings, words, events, setup })
     };
     found.into_iter().filter_map(hook).collect()
@@ -192,7 +193,7 @@ pub(crate) fn installed_hooks(agent: Agent) -> Vec<InstalledHook> {
 
 /// Whether a project's own files have a portable command, enabled or not.
 pub(crate) fn has_portable_hooks(agent: Agent, project: &Path) -> bool {
-    let Ok(path) = hooks_file(agent, Scope::Shared(project)) else { return false };
+    let Ok(path) = hooks_file(agent, InstallScope::Shared(project)) else { return false };
     handlers(&path, agent).unwrap_or_default().iter().any(|(_, words)| words.iter().any(|word| word == checkout::FLAG))
 }
 

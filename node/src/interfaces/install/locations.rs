@@ -12,7 +12,7 @@ pub(super) const LOCAL_SETTINGS: &str = ".claude/settings.local.json";
 
 /// Whose settings are meant.
 #[derive(Clone, Copy)]
-pub(crate) enum Scope<'a> {
+pub(crate) enum InstallScope<'a> {
     User,
     /// A project's own files, outside a repository.
     Folder(&'a Path),
@@ -22,7 +22,7 @@ pub(crate) enum Scope<'a> {
     Local(&'a Path),
 }
 
-impl<'a> Scope<'a> {
+impl<'a> InstallScope<'a> {
     /// Where to install for `project`, or else for the user.
     pub(crate) fn choose(agent: Agent, project: Option<&'a Path>) -> Self {
         let Some(dir) = project else { return Self::User };
@@ -61,8 +61,8 @@ pub(super) fn settings_dir(agent: Agent, project: Option<&Path>) -> Result<PathB
 }
 
 /// The file that lists a client's hooks.
-pub(crate) fn hooks_file(agent: Agent, scope: Scope<'_>) -> Result<PathBuf, InstallError> {
-    if let Scope::Local(project) = scope {
+pub(crate) fn hooks_file(agent: Agent, scope: InstallScope<'_>) -> Result<PathBuf, InstallError> {
+    if let InstallScope::Local(project) = scope {
         return Ok(project.join(LOCAL_SETTINGS));
     }
     Ok(settings_dir(agent, scope.project())?.join(match agent {
@@ -74,8 +74,8 @@ pub(crate) fn hooks_file(agent: Agent, scope: Scope<'_>) -> Result<PathBuf, Inst
 }
 
 /// The file that lists a client's MCP servers. The user's file also has those of the local scope.
-pub(crate) fn mcp_file(agent: Agent, scope: Scope<'_>) -> Result<PathBuf, InstallError> {
-    let project = scope.project().filter(|_| !matches!(scope, Scope::Local(_)));
+pub(crate) fn mcp_file(agent: Agent, scope: InstallScope<'_>) -> Result<PathBuf, InstallError> {
+    let project = scope.project().filter(|_| !matches!(scope, InstallScope::Local(_)));
     let dir = settings_dir(agent, project)?;
     Ok(match (agent, project) {
         (Agent::ClaudeCode, Some(project)) => project.join(".mcp.json"),

@@ -5,7 +5,7 @@ use std::path::Path;
 use jsonc_parser::cst::{CstInputValue, CstNode, CstObject};
 
 use super::{
-    InstallError, Scope, SettingsFile,
+    InstallError, InstallScope, SettingsFile,
     checkout::{self, Checkout},
     hook_entries::{is_blank, is_folklore},
 };
@@ -58,7 +58,7 @@ impl McpCommand {
 pub(super) fn add(
     settings: &SettingsFile,
     agent: Agent,
-    scope: Scope<'_>,
+    scope: InstallScope<'_>,
     command: &McpCommand,
 ) -> Result<(), InstallError> {
     let parent = parent_keys(scope).iter().try_fold(settings.root()?, |parent, key| settings.object(&parent, key))?;
@@ -85,7 +85,7 @@ pub(super) fn add(
 }
 
 /// Removes the entry, and the list of servers if it held nothing else.
-pub(super) fn remove(settings: &SettingsFile, agent: Agent, scope: Scope<'_>) {
+pub(super) fn remove(settings: &SettingsFile, agent: Agent, scope: InstallScope<'_>) {
     if let Some(root) = settings.existing_root()
         && let Some(parent) = parent_keys(scope).iter().try_fold(root, |parent, key| parent.object_value(key))
         && let Some(property) = parent.get(servers_key(agent))
@@ -101,8 +101,8 @@ pub(super) fn remove(settings: &SettingsFile, agent: Agent, scope: Scope<'_>) {
 }
 
 /// The way to the object that lists the servers. Claude Code files those of the local scope under the main working tree.
-fn parent_keys(scope: Scope<'_>) -> Vec<String> {
-    let Scope::Local(dir) = scope else { return Vec::new() };
+fn parent_keys(scope: InstallScope<'_>) -> Vec<String> {
+    let InstallScope::Local(dir) = scope else { return Vec::new() };
     let tree = Checkout::of(dir).map_or_else(|| dir.to_owned(), |checkout| checkout.main_tree());
     vec!["projects".to_owned(), Platform::CURRENT.portable(&tree.to_string_lossy())]
 }

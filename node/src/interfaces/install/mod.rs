@@ -22,22 +22,22 @@ use std::{
 use crate::{api::ApiError, workspace::coding_agents::Agent};
 
 use checkout::Checkout;
-pub(crate) use checkout::Setup;
+pub(crate) use checkout::CheckoutSetup;
 pub(crate) use codex_trust::untrusted_events;
 pub(crate) use hook_entries::{HookCommand, InstalledHook, has_portable_hooks, installed_hooks};
-pub(crate) use locations::{Scope, hooks_file, mcp_file};
+pub(crate) use locations::{InstallScope, hooks_file, mcp_file};
 pub(crate) use mcp_entry::McpCommand;
 use settings_file::SettingsFile;
 
 /// Keeps what belongs to this machine out of the repository, or with `None` removes it. Returns whether a file changes.
 pub(crate) fn set_up_checkout(
     agent: Agent,
-    scope: Scope<'_>,
-    setup: Option<&Setup>,
+    scope: InstallScope<'_>,
+    setup: Option<&CheckoutSetup>,
     dry_run: bool,
 ) -> Result<bool, InstallError> {
     let Some(checkout) = scope.project().and_then(Checkout::of) else { return Ok(false) };
-    let is_local = matches!(scope, Scope::Local(_));
+    let is_local = matches!(scope, InstallScope::Local(_));
     let excluded = is_local && setup.is_some() && checkout.exclude(locations::LOCAL_SETTINGS, dry_run)?;
     Ok(checkout.set_up(agent, setup.filter(|_| !is_local), dry_run)? || excluded)
 }
@@ -46,14 +46,14 @@ pub(crate) fn set_up_checkout(
 /// parsed runs nothing. Returns whether a file changes.
 pub(crate) fn remove_duplicates(
     agent: Agent,
-    scope: Scope<'_>,
+    scope: InstallScope<'_>,
     is_installing: bool,
     with_mcp: bool,
     dry_run: bool,
 ) -> Result<bool, InstallError> {
     let Some(other) = scope.alternative(agent) else { return Ok(false) };
     // Committed hooks are there for sandboxes, and stay idle beside a local installation.
-    let keeps_hooks = is_installing && matches!(other, Scope::Shared(dir) if has_portable_hooks(agent, dir));
+    let keeps_hooks = is_installing && matches!(other, InstallScope::Shared(dir) if has_portable_hooks(agent, dir));
     let tolerant = |result| if let Err(InstallError::Invalid { .. }) = result { Ok(false) } else { result };
     let hooks_changed = !keeps_hooks && tolerant(set_hooks(agent, other, None, dry_run))?;
     Ok(with_mcp && tolerant(set_mcp_server(agent, other, None, dry_run))? || hooks_changed)
@@ -62,7 +62,7 @@ pub(crate) fn remove_duplicates(
 /// Registers `command` for every event, or with `None` removes the hooks. Returns whether a file changes.
 pub(crate) fn set_hooks(
     agent: Agent,
-    scope: Scope<'_>,
+    scope: InstallScope<'_>,
     command: Option<&HookCommand>,
     dry_run: bool,
 ) -> Result<bool, InstallError> {
@@ -82,7 +82,7 @@ pub(crate) fn set_hooks(
 /// Registers the MCP server and its approvals, or with `None` removes them. Returns whether a file changes.
 pub(crate) fn set_mcp_server(
     agent: Agent,
-    scope: Scope<'_>,
+    scope: InstallScope<'_>,
     commands: Option<(&HookCommand, &McpCommand)>,
     dry_run: bool,
 ) -> Result<bool, InstallError> {

@@ -12,7 +12,7 @@ pub(crate) trait Operation: Serialize + Send + Sync + 'static {
 }
 
 /// Executes API requests.
-pub(crate) trait Backend: Send + Sync + 'static {
+pub(crate) trait McpBackend: Send + Sync + 'static {
     fn execute<Q: Operation>(&self, request: Q) -> impl Future<Output = ApiResult<Q::Response>> + Send;
 }
 

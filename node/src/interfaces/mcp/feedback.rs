@@ -5,7 +5,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::{
-    Backend,
+    McpBackend,
     lessons::one_or_many,
     tool::{Target, Tool},
 };
@@ -30,7 +30,7 @@ impl Tool for Feedback {
     const NAME: &str = "feedback";
     const IF_NOT_FOUND: &str = "Use an id from a recall result, without the brackets.";
 
-    async fn call(self, target: &Target<impl Backend>) -> ApiResult<String> {
+    async fn call(self, target: &Target<impl McpBackend>) -> ApiResult<String> {
         let Self { helped, irrelevant, wrong, id, verdict } = self;
         let has_lists = !(helped.is_empty() && irrelevant.is_empty() && wrong.is_empty());
         match (id, verdict) {

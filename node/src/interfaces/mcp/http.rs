@@ -13,7 +13,7 @@ use rmcp::transport::streamable_http_server::{
 };
 use serde::Deserialize;
 
-use super::{Backend, Operation, Server};
+use super::{McpBackend, McpServer, Operation};
 use crate::{
     api::{ApiError, ApiResult},
     environment::Environment,
@@ -28,7 +28,7 @@ struct McpCaller {
 }
 
 /// A tool has exactly the rights of the routes that it calls.
-impl Backend for McpCaller {
+impl McpBackend for McpCaller {
     async fn execute<Q: Operation>(&self, request: Q) -> ApiResult<Q::Response> {
         let failed = |error| ApiError::failed(format!("cannot convert the JSON of {}: {error}", Q::PATH));
         let body = serde_json::to_vec(&request).map_err(failed)?;
@@ -61,7 +61,7 @@ async fn handle(
     let environment =
         environment.as_deref().map(Environment::named).or_else(|| http::environment_in(request.headers()));
     let caller = McpCaller { caller, environment };
-    let server = move || Ok(Server::new(caller.clone(), bank.clone()));
+    let server = move || Ok(McpServer::new(caller.clone(), bank.clone()));
     let service = StreamableHttpService::new(server, Arc::new(NeverSessionManager::default()), config);
     service.handle(request).await.into_response()
 }

@@ -10,7 +10,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer};
 
 use super::{
-    Backend,
+    McpBackend,
     tool::{Target, Tool},
 };
 use crate::{
@@ -30,7 +30,7 @@ pub(super) const AGENT: &str = crate::api::MCP_AGENT;
 const BUDGET: usize = 12_000;
 
 /// Selects lessons from the banks that the target's bank stands for.
-pub(super) async fn select(target: &Target<impl Backend>, request: ContextRequest) -> ApiResult<ContextResponse> {
+pub(super) async fn select(target: &Target<impl McpBackend>, request: ContextRequest) -> ApiResult<ContextResponse> {
     let other_banks = match target.bank.as_deref() {
         None => OtherBanks::All,
         Some(local_bank::SELECTOR) => OtherBanks::Own,
@@ -85,7 +85,7 @@ impl Tool for Recall {
     const READ_ONLY: bool = true;
     const IF_NOT_FOUND: &str = "Call again without run. If the bank is unknown, tell the user.";
 
-    async fn call(self, target: &Target<impl Backend>) -> ApiResult<String> {
+    async fn call(self, target: &Target<impl McpBackend>) -> ApiResult<String> {
         let Self { query, k, run } = self;
         let found =
             select(target, ContextRequest { query, k, run, explicit: true, ..ContextRequest::default() }).await?;
@@ -158,7 +158,7 @@ impl Tool for Teach {
     const NAME: &str = "teach";
     const IF_NOT_FOUND: &str = "Take episode from Folklore's request and supersedes from a recall result. If the bank is unknown, tell the user.";
 
-    async fn call(self, target: &Target<impl Backend>) -> ApiResult<String> {
+    async fn call(self, target: &Target<impl McpBackend>) -> ApiResult<String> {
         let flags =
             [(self.temporary, TEMPORARY), (self.risky, "risky"), (self.rule && self.episode.is_none(), CORRECTION)];
         let mut tags: Vec<_> = flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, tag)| tag.to_owned()).collect();

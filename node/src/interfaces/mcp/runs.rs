@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::{
-    Backend,
+    McpBackend,
     lessons::{AGENT, Recall, labels, select},
     tool::{Target, Tool},
 };
@@ -38,7 +38,7 @@ impl Tool for BeginRun {
     const NAME: &str = "begin_run";
     const IF_NOT_FOUND: &str = "Tell the user to check the bank in the MCP settings.";
 
-    async fn call(self, target: &Target<impl Backend>) -> ApiResult<String> {
+    async fn call(self, target: &Target<impl McpBackend>) -> ApiResult<String> {
         let request = api::BeginRequest {
             task: self.task.clone(),
             name: self.name,
@@ -52,7 +52,7 @@ impl Tool for BeginRun {
 }
 
 /// The lesson for a run's task. A failure must not cost the caller its new handle.
-async fn briefing(target: &Target<impl Backend>, query: String, run: &str) -> String {
+async fn briefing(target: &Target<impl McpBackend>, query: String, run: &str) -> String {
     let recalled = Recall { query, k: None, run: Some(run.into()) }.call(target).await;
     recalled.unwrap_or_else(|error| format!("Recall failed: {error}"))
 }
@@ -85,7 +85,7 @@ impl Tool for RecordStep {
     const NAME: &str = "record_step";
     const IF_NOT_FOUND: &str = USE_A_HANDLE;
 
-    async fn call(self, target: &Target<impl Backend>) -> ApiResult<String> {
+    async fn call(self, target: &Target<impl McpBackend>) -> ApiResult<String> {
         let Self { run, n, action, observation, exit_code, started, rejected } = self;
         let observation = exited_observation(exit_code.into(), &observation);
         // A model may fill in these fields, so none declares that the approver is staff.
@@ -119,7 +119,7 @@ impl Tool for ResumeRun {
     const NAME: &str = "resume_run";
     const IF_NOT_FOUND: &str = "Check the name, or start afresh with begin_run.";
 
-    async fn call(self, target: &Target<impl Backend>) -> ApiResult<String> {
+    async fn call(self, target: &Target<impl McpBackend>) -> ApiResult<String> {
         let task = self.task.filter(|_| self.run.is_none());
         let resumed = target.backend.execute(api::ResumeRequest { run: self.run, task, k: 0 }).await?;
         let history = history(&resumed);
@@ -194,7 +194,7 @@ impl Tool for EndRun {
     const NAME: &str = "end_run";
     const IF_NOT_FOUND: &str = USE_A_HANDLE;
 
-    async fn call(self, target: &Target<impl Backend>) -> ApiResult<String> {
+    async fn call(self, target: &Target<impl McpBackend>) -> ApiResult<String> {
         let Self { run, outcome, score, pass_mark, reason, correction, expected, reflect } = self;
         let outcome = api::read_outcome(outcome.unwrap_or_default())
             .map_err(|error| ApiError::bad_request(format!("outcome: {error}")))?;
@@ -226,7 +226,7 @@ impl Tool for EndRun {
     }
 }
 
-async fn induction_prompt(backend: &impl Backend, digest: String) -> ApiResult<String> {
+async fn induction_prompt(backend: &impl McpBackend, digest: String) -> ApiResult<String> {
     let mut parts = vec![format!("Answer the prompt below by calling submit_lessons with digest {digest}.")];
     let request = api::InduceRequest {
         runs: vec![digest],
@@ -256,7 +256,7 @@ impl Tool for SubmitLessons {
     const NAME: &str = "submit_lessons";
     const IF_NOT_FOUND: &str = "Use the digest that end_run returns with reflect.";
 
-    async fn call(self, target: &Target<impl Backend>) -> ApiResult<String> {
+    async fn call(self, target: &Target<impl McpBackend>) -> ApiResult<String> {
         // Models send the object itself as readily as a string that holds it.
         let answer = self.answer.as_str().map_or_else(|| self.answer.to_string(), String::from);
         let request =

@@ -11,7 +11,7 @@ use rmcp::{
 use serde_json::json;
 
 use super::{
-    Backend, feedback, lessons, runs,
+    McpBackend, feedback, lessons, runs,
     tool::{ErasedTool, Target, Tool},
     workspace::{Location, Workspace},
 };
@@ -32,7 +32,7 @@ type Page = Option<PaginatedRequestParams>;
 type Reply<T> = Result<T, ErrorData>;
 
 /// The MCP server, for any transport.
-pub(crate) struct Server<B> {
+pub(crate) struct McpServer<B> {
     backend: Arc<B>,
     bank: Option<String>,
     /// `None` over HTTP, where the client may be on another machine.
@@ -40,7 +40,7 @@ pub(crate) struct Server<B> {
     briefed: Arc<Mutex<String>>,
 }
 
-impl<B: Backend> Server<B> {
+impl<B: McpBackend> McpServer<B> {
     pub(crate) fn new(backend: B, bank: Option<String>) -> Self {
         let bank = bank.map(|name| local_bank::disambiguate(&name).to_owned());
         Self { backend: Arc::new(backend), bank, workspace: None, briefed: Arc::default() }
@@ -84,7 +84,7 @@ impl<B: Backend> Server<B> {
     }
 }
 
-impl<B: Backend> ServerHandler for Server<B> {
+impl<B: McpBackend> ServerHandler for McpServer<B> {
     fn get_info(&self) -> model::ServerConfig {
         let capabilities = model::ServerCapabilities::builder().enable_prompts().enable_resources().enable_tools();
         model::ServerConfig::new(capabilities.build())

@@ -11,7 +11,7 @@ use schemars::{JsonSchema, Schema, generate::SchemaSettings, transform::Recursiv
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::Backend;
+use super::McpBackend;
 use crate::{
     api::{ApiError, ApiResult, ErrorCode},
     workspace::project::Project,
@@ -37,7 +37,7 @@ pub(super) trait Tool: DeserializeOwned + JsonSchema + Send + 'static {
     /// What the model should do about an unknown id or name.
     const IF_NOT_FOUND: &str;
 
-    fn call(self, target: &Target<impl Backend>) -> impl Future<Output = ApiResult<String>> + Send;
+    fn call(self, target: &Target<impl McpBackend>) -> impl Future<Output = ApiResult<String>> + Send;
 }
 
 /// A [`Tool`] with its type erased.
@@ -47,7 +47,7 @@ pub(super) struct ErasedTool<B> {
     pub call: fn(&Target<B>, JsonObject) -> BoxFuture<'_, CallToolResult>,
 }
 
-impl<B: Backend> ErasedTool<B> {
+impl<B: McpBackend> ErasedTool<B> {
     pub fn of<T: Tool>() -> Self {
         Self {
             name: T::NAME,
@@ -78,7 +78,7 @@ fn simplify(schema: &mut Schema) {
 }
 
 /// Every failure is a tool result, because clients need not show protocol errors to the model.
-async fn call<T: Tool>(target: &Target<impl Backend>, mut arguments: JsonObject) -> CallToolResult {
+async fn call<T: Tool>(target: &Target<impl McpBackend>, mut arguments: JsonObject) -> CallToolResult {
     // Some models send null or "" for each argument that they do not use.
     arguments.retain(|_, value| !value.is_null() && value.as_str() != Some(""));
     let result = match serde_json::from_value::<T>(Value::Object(arguments)) {

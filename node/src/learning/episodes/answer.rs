@@ -3,7 +3,7 @@
 use folklore_protocol::{Evidence, LessonId, Verdict};
 use folklore_store::{learn::Draft, run::Run};
 
-use super::{Episode, Episodes, State, draft::draft};
+use super::{Episode, EpisodeState, Episodes, draft::draft};
 use crate::{
     api::{ApiError, ApiResult, SupersedeResponse, UsageCounts},
     learning::teaching::{Replaced, Role, Stated},
@@ -82,7 +82,7 @@ impl Episodes {
             fields = old.fields().clone();
         }
         authored.scope.apply(&mut fields)?;
-        let earlier = if let State::Answered(first) = episode.state { Some(first) } else { None };
+        let earlier = if let EpisodeState::Answered(first) = episode.state { Some(first) } else { None };
         if let Some(id) = earlier.filter(|id| replaced.iter().all(|old| old.id != *id)) {
             let is_repeat = ingest.catalogue().lesson(&id)?.is_some_and(|first| first.content == fields.content);
             if !is_repeat || replaced.is_empty() {
@@ -112,7 +112,7 @@ impl Episodes {
         if let Some(error) = &episode.error {
             teacher.history().update(episode.project(), &error.id, |seen| seen.answered());
         }
-        episode.state = State::Answered(id);
+        episode.state = EpisodeState::Answered(id);
         self.0.archive.put(&episode)?;
         if response.taught.new {
             teacher.unannounced().insert(&id)?;
@@ -134,7 +134,7 @@ impl Episodes {
     /// Closes an episode that a reflection has read, with the lesson that it wrote.
     pub fn close(&self, mut episode: Episode, lesson: Option<LessonId>) -> ApiResult<()> {
         let Some(lesson) = lesson else { return self.decline(episode) };
-        episode.state = State::Answered(lesson);
+        episode.state = EpisodeState::Answered(lesson);
         Ok(self.0.archive.put(&episode)?)
     }
 

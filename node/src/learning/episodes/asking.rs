@@ -1,11 +1,11 @@
 //! Decides which errors are worth a request for a lesson, or for the revision of one.
 
-use folklore_fixes::{Analysis, CauseKind, Ending, Episode as Found, Progress, ToolKind};
+use folklore_fixes::{Analysis, CauseKind, Episode as Found, EpisodeEnd, Progress, ToolKind};
 use folklore_protocol::{BankId, Lesson, LessonDraft, LessonId, Verdict};
 use folklore_store::run::Step;
 
 use super::{
-    Episode, Episodes, Request, State, StepContext, Watch,
+    Episode, EpisodeState, Episodes, Request, StepContext, Watch,
     trial::{self, ToolCall},
 };
 use crate::{
@@ -125,7 +125,7 @@ impl Episodes {
 
     /// The latest episode about an error, if it still awaits a lesson.
     fn open_episode(&self, seen: &Recurrence) -> Option<Episode> {
-        self.0.archive.get(seen.episode.as_ref()?).ok()?.filter(|episode| episode.state == State::Open)
+        self.0.archive.get(seen.episode.as_ref()?).ok()?.filter(|episode| episode.state == EpisodeState::Open)
     }
 
     /// `Ok` if the episode is worth a model's time, with the lesson that is to be revised, if any.
@@ -150,7 +150,7 @@ impl Episodes {
             return if is_cleared { Err(Reason::Known) } else { Ok(Some((disputed.lesson.id(), disputed.bank))) };
         }
         let recurs = self.0.teacher.history().conversations(step_context.project(), found.cause.id()) >= RECURRING;
-        if found.ending == Ending::Fix && !recurs { Err(Reason::FirstOccurrence) } else { Ok(None) }
+        if found.ending == EpisodeEnd::Fix && !recurs { Err(Reason::FirstOccurrence) } else { Ok(None) }
     }
 
     fn needs_revision(&self, step_context: &StepContext<'_>, watch: &Watch, found: &Found, lesson: &Lesson) -> bool {
@@ -193,7 +193,7 @@ fn failure<'w>(watch: &'w Watch, found: &Found) -> Option<(&'w Step, Analysis)> 
 }
 
 fn fix_result(watch: &Watch, found: &Found, lesson: &LessonDraft) -> FixResult {
-    if found.ending == Ending::AlreadyBroken {
+    if found.ending == EpisodeEnd::AlreadyBroken {
         return FixResult::Unknown;
     }
     let Some(failed) = watch.step(found.failed_step) else { return FixResult::Unknown };
@@ -213,7 +213,7 @@ fn fix_result(watch: &Watch, found: &Found, lesson: &LessonDraft) -> FixResult {
     }
     let is_call_unchanged = changes.last().is_some_and(|last| last.action == failed.action);
     let is_echoed = others.iter().any(|step| trial::echoes(lesson, &failed.action, &step.action));
-    if found.ending == Ending::QuickFix && is_call_unchanged && !is_echoed {
+    if found.ending == EpisodeEnd::QuickFix && is_call_unchanged && !is_echoed {
         FixResult::Bypassed
     } else {
         FixResult::Unknown

@@ -9,9 +9,9 @@ type Write = Box<dyn FnOnce(&Episodes) -> ApiResult<()> + Send>;
 
 /// The durable writes that one step calls for, in order.
 #[derive(Default)]
-pub(crate) struct Deferred(RefCell<Vec<Write>>);
+pub(crate) struct DeferredWrites(RefCell<Vec<Write>>);
 
-impl Deferred {
+impl DeferredWrites {
     pub fn push(&self, write: impl FnOnce(&Episodes) -> ApiResult<()> + Send + 'static) {
         self.0.borrow_mut().push(Box::new(write));
     }

@@ -26,8 +26,8 @@ use folklore_store::run::{Run, Step};
 use self::archive::Archive;
 pub(crate) use self::{
     answer::{Authored, unknown_episode},
-    deferred::Deferred,
-    record::{Episode, State},
+    deferred::DeferredWrites,
+    record::{Episode, EpisodeState},
     watch::Watch,
 };
 use super::{ingest::Ingest, teaching::Teacher};
@@ -66,7 +66,7 @@ pub(crate) struct StepContext<'a> {
     /// Whether it is in the control group. It has seen no lesson, so it neither revises nor retires one.
     pub is_control: bool,
     /// Takes the writes that wait for the disk. Without it they are done at once.
-    pub deferred: Option<&'a Deferred>,
+    pub deferred: Option<&'a DeferredWrites>,
     /// The conversation's ratings, which may not be committed yet.
     pub verdicts: Vec<(LessonId, Verdict)>,
 }
@@ -192,7 +192,7 @@ impl Episodes {
         for id in self.0.archive.ids()? {
             let Some(episode) = self.0.archive.get(&id)? else { continue };
             let Some(error) = &episode.error else { continue };
-            if error.is_unresolved && episode.state == State::Open {
+            if error.is_unresolved && episode.state == EpisodeState::Open {
                 continue;
             }
             let key = (episode.project().to_owned(), error.id.clone());
@@ -201,7 +201,7 @@ impl Episodes {
             }
         }
         let mut open: Vec<_> =
-            latest.into_iter().filter(|(_, it)| it.state == State::Open && it.at_ms <= before_ms).collect();
+            latest.into_iter().filter(|(_, it)| it.state == EpisodeState::Open && it.at_ms <= before_ms).collect();
         open.sort_by_cached_key(|((project, error), episode)| {
             Reverse((self.0.teacher.history().conversations(project, error), episode.at_ms))
         });
@@ -213,7 +213,7 @@ impl Episodes {
         if let Some(error) = &episode.error {
             self.0.teacher.history().update(episode.project(), &error.id, |seen| seen.asked());
         }
-        episode.state = State::Declined;
+        episode.state = EpisodeState::Declined;
         Ok(self.0.archive.put(&episode)?)
     }
 

@@ -1,6 +1,6 @@
 //! An episode as it is stored until a model has written its lesson.
 
-use folklore_fixes::{Cause, Ending};
+use folklore_fixes::{Cause, EpisodeEnd};
 use folklore_protocol::{BankId, LessonId};
 use folklore_store::run::{Step, elide, one_line, shorten};
 use serde::{Deserialize, Serialize};
@@ -36,12 +36,12 @@ pub(crate) struct Episode {
     pub links: Vec<String>,
     /// The lesson that the answer replaces, and its bank.
     pub revises: Option<(LessonId, BankId)>,
-    pub state: State,
+    pub state: EpisodeState,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum State {
+pub(crate) enum EpisodeState {
     Open,
     /// A background author found nothing reusable.
     Declined,
@@ -92,8 +92,8 @@ impl Episode {
             names: general.as_ref().map(|it| it.names.clone()).unwrap_or_default(),
             subject: found.subject.clone(),
             passing_tag: found.passing_tag.clone(),
-            was_broken: found.ending == Ending::AlreadyBroken,
-            is_unresolved: found.ending == Ending::Unknown,
+            was_broken: found.ending == EpisodeEnd::AlreadyBroken,
+            is_unresolved: found.ending == EpisodeEnd::Unknown,
         };
         let failed = watch.step(found.failed_step).map(|step| shortened(step, around(&step.observation, line)));
         let changes = found.changes[found.changes.len().saturating_sub(MAX_CHANGES)..].iter();
@@ -131,7 +131,7 @@ impl Episode {
             steps,
             links: watch.recent().rev().flat_map(links::used_by).take(links::MAX_LINKS).collect(),
             revises: None,
-            state: State::Open,
+            state: EpisodeState::Open,
         }
     }
 

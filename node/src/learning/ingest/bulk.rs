@@ -25,9 +25,9 @@ use super::{
     dry_run::DryRun,
     error::Result,
     examples::GradedRun,
-    extract::{Backend, is_label_free},
+    extract::{ExtractorBackend, is_label_free},
     import_history::ImportLog,
-    pipeline::{Pipeline, Report},
+    pipeline::{Pipeline, PipelineReport},
     prepare::{Preparation, PreparedBatch, Preparer, RawLesson, Rejected},
     relabel::{Relabel, Retractions},
     transcripts::{Transcripts, Version},
@@ -64,7 +64,7 @@ struct Feedback {
 pub(crate) struct Bulk<'a> {
     ingest: &'a Ingest,
     bank: BankId,
-    backend: Backend,
+    backend: ExtractorBackend,
     pipeline: Pipeline<'a>,
     redactions: Redactions,
     runs: Vec<(RunRow, Run)>,
@@ -103,7 +103,7 @@ impl<'a> Bulk<'a> {
     pub(super) fn new(
         ingest: &'a Ingest,
         bank: BankId,
-        backend: Backend,
+        backend: ExtractorBackend,
         dry_run: bool,
         log: &'a ImportLog<'a>,
     ) -> Self {
@@ -375,7 +375,7 @@ impl<'a> Bulk<'a> {
     }
 
     /// Commits the current batch.
-    pub fn flush(&mut self) -> Result<Report> {
+    pub fn flush(&mut self) -> Result<PipelineReport> {
         self.offered = 0;
         let (rows, runs): (Vec<RunRow>, Vec<Run>) = take(&mut self.runs).into_iter().unzip();
         let mut retractions = Vec::new();
@@ -395,7 +395,7 @@ impl<'a> Bulk<'a> {
         Ok(report)
     }
 
-    fn store_examples(&mut self, report: &mut Report) -> Result<()> {
+    fn store_examples(&mut self, report: &mut PipelineReport) -> Result<()> {
         for (digest, run, Feedback { expected, is_corrected }) in take(&mut self.graded) {
             // The store may have kept another label.
             let Some(outcome) = self.ingest.store.run_outcome(&digest) else { continue };
@@ -431,7 +431,11 @@ impl<'a> Bulk<'a> {
     }
 
     /// Extracts the lessons that need several runs, and fills in the import-wide fields of `response`.
-    pub fn finish(mut self, response: &mut api::ImportResponse, notes: &mut api::ImportNotes) -> Result<Report> {
+    pub fn finish(
+        mut self,
+        response: &mut api::ImportResponse,
+        notes: &mut api::ImportNotes,
+    ) -> Result<PipelineReport> {
         self.erase_continued(notes)?;
         if self.pipeline.dry.is_none() && (self.repeats_labels || !self.relabels.is_empty()) {
             // Look again: a model may have committed lessons under an old label during this import.
@@ -441,7 +445,7 @@ impl<'a> Bulk<'a> {
                 late.extend(retractions.retract(change)?);
             }
             self.ingest.claim(&self.bank, late)?;
-            if self.backend == Backend::Extractive {
+            if self.backend == ExtractorBackend::Extractive {
                 self.relearn()?;
             }
         }
@@ -486,9 +490,9 @@ impl<'a> Bulk<'a> {
 
     fn contrast(&mut self) -> Result<()> {
         let plan = match &self.backend {
-            Backend::Extractive => None,
-            Backend::Model(plan) => Some(plan),
-            Backend::Agent | Backend::None => return Ok(()),
+            ExtractorBackend::Extractive => None,
+            ExtractorBackend::Model(plan) => Some(plan),
+            ExtractorBackend::Agent | ExtractorBackend::None => return Ok(()),
         };
         // Jobs of a budgeted import have distinct ids, so the queue would not recognise them as duplicates.
         let budgeted = plan.is_some_and(|plan| plan.import.is_some());

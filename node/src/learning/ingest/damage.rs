@@ -14,14 +14,14 @@ use crate::{
 
 /// What a lesson would lose.
 #[derive(Debug, Clone)]
-pub(crate) struct Damage {
+pub(crate) struct RedactionLoss {
     /// The text that agents would get.
     pub text: String,
     /// The removed values, other than credentials. Empty if the lesson would lose only those.
     pub words: Vec<String>,
 }
 
-impl Damage {
+impl RedactionLoss {
     pub(super) fn of(Draft { mut fields, mut evidence }: Draft, supplied: &Supplied) -> Option<Self> {
         if fields.class().is_routine() {
             fields = routine::in_words(&fields);
@@ -64,7 +64,7 @@ pub(super) fn redact_whole(
     redactions: &mut Redactions,
 ) -> Result<(Lesson, Evidence)> {
     if draft.fields.class().is_routine()
-        && let Some(damage) = Damage::of(draft.clone(), supplied)
+        && let Some(damage) = RedactionLoss::of(draft.clone(), supplied)
     {
         return Err(IngestError::PrivateWords(damage.words));
     }

@@ -27,14 +27,14 @@ use folklore_store::{
 use rayon::prelude::*;
 
 use self::{
-    account::Source,
+    account::AnswerEvidence,
     change::{Affirmed, Change},
     ledger::{Graded, RunExamples},
     scrubber::Scrubber,
     steps::{GradedStep, corrected_steps, graded_steps},
 };
 pub(crate) use self::{
-    precedents::{LiveCase, Verdict},
+    precedents::{GradedCase, LiveCase},
     upgrade::OldExamples,
 };
 use super::{error::Result, import_history::ImportLog, writer::Ingest};
@@ -142,8 +142,8 @@ impl Examples<'_> {
         let keeps_grade = before.outcome == Some(graded.outcome) && !graded.replaces_corrections;
         let is_regraded = before.outcome.is_some() && !keeps_grade;
         let keeps_correction = keeps_grade || graded.keeps_correction();
-        let is_corrected =
-            graded.is_corrected || (keeps_correction && self.of_run(&graded.digest).counts_as(Source::Correction));
+        let is_corrected = graded.is_corrected
+            || (keeps_correction && self.of_run(&graded.digest).counts_as(AnswerEvidence::Correction));
         let is_usable = is_on && (is_corrected || matches!(graded.outcome, Outcome::Success | Outcome::Failure));
         let kept = if keeps_grade { before.expected } else { None };
         let expected = graded.expected.or(kept.as_deref());
@@ -154,7 +154,7 @@ impl Examples<'_> {
         let mut scrubber = Scrubber::new(&graded.run.task, &graded.run.steps);
         let policy = self.ingest.redaction().policy(bank, graded.run);
         let mut problem = if is_on || is_precedent || graded.expected.is_none() { None } else { Some(NoExample::Off) };
-        let mut examples: Vec<(Example, Source)> = Vec::new();
+        let mut examples: Vec<(Example, AnswerEvidence)> = Vec::new();
         let follows_exception = graded.live.as_ref().is_some_and(|live| live.follows_exception);
         if is_on && !policy.is_private && !follows_exception {
             let steps_of = if is_corrected { corrected_steps } else { graded_steps };
@@ -191,7 +191,7 @@ impl Examples<'_> {
         &self,
         bank: &BankId,
         graded: &GradedRun<'_>,
-        examples: &[(Example, Source)],
+        examples: &[(Example, AnswerEvidence)],
         mut after: RunExamples,
         log: Option<&ImportLog<'_>>,
     ) -> Result<Option<NoExample>> {
@@ -211,10 +211,10 @@ impl Examples<'_> {
             };
             let mut counted = Vec::new();
             match source {
-                Source::Failure => {
+                AnswerEvidence::Failure => {
                     counted.extend(change.oppose(example, &spared).or_else(|| change.oppose(&bare()?, &spared)))
                 }
-                Source::Correction => {
+                AnswerEvidence::Correction => {
                     let mut forms = vec![example.clone()];
                     forms.extend(as_in_table(example, &Template::default()));
                     forms.extend(bare());
@@ -231,14 +231,14 @@ impl Examples<'_> {
             }
         }
         if (before.outcome, &before.expected) != (after.outcome, &after.expected) {
-            let last = |sources: &[Source]| {
+            let last = |sources: &[AnswerEvidence]| {
                 examples.iter().rfind(|(_, source)| sources.contains(source)).map(|(it, _)| it.answer_text())
             };
-            let given = last(&[Source::Pass, Source::Failure, Source::Correction]);
+            let given = last(&[AnswerEvidence::Pass, AnswerEvidence::Failure, AnswerEvidence::Correction]);
             change.settings.extend(self.ingest.library.note_graded_answer(
                 bank,
                 given,
-                last(&[Source::Pass, Source::Expected]),
+                last(&[AnswerEvidence::Pass, AnswerEvidence::Expected]),
             ));
         }
         after.note_former(&before);
@@ -266,7 +266,7 @@ impl Examples<'_> {
     }
 
     /// The answers that the holders of query-only shards have, so that a new answer is weighed against theirs.
-    fn answers_of_holders(&self, bank: &BankId, examples: &[(Example, Source)], work: &[String]) -> RemoteHits {
+    fn answers_of_holders(&self, bank: &BankId, examples: &[(Example, AnswerEvidence)], work: &[String]) -> RemoteHits {
         let mut hits = RemoteHits::default();
         let shards = Shards::of(&self.ingest.store, bank);
         for (Example { key, situation, project, .. }, _) in examples {
@@ -304,12 +304,12 @@ impl Examples<'_> {
         }
         examples.reverse();
         if log.is_some() {
-            self.specify_challenged(bank, examples.iter().map(|(_, example)| (example, Source::Table)))?;
+            self.specify_challenged(bank, examples.iter().map(|(_, example)| (example, AnswerEvidence::Table)))?;
         }
         let mut change = Change::new(self.ingest, bank, RemoteHits::default());
         change.sample_from(&Vec::from_iter(examples.iter().map(|(_, example)| example)));
         for (at, example) in &examples {
-            match change.affirm(example, Source::Table) {
+            match change.affirm(example, AnswerEvidence::Table) {
                 Ok(Some(Affirmed { is_current: false, .. })) => report.outranked.push(*at),
                 Ok(Some(Affirmed { id, was_current: false, .. })) => report.stored.push(id),
                 Ok(_) => report.known += 1,
@@ -335,7 +335,7 @@ impl Examples<'_> {
             }
             change.settings.extend(self.cleared(run));
         }
-        rows.into_iter().for_each(|id| change.release(id, Source::Table));
+        rows.into_iter().for_each(|id| change.release(id, AnswerEvidence::Table));
         let withdrawn = taught.iter().filter(|id| change.withdraw_if_unsupported(id)).count();
         change.commit(None)?;
         Ok(withdrawn)

@@ -8,14 +8,14 @@ use crate::{
     config::induction::{DEFAULT_ENDED, InductionOptions, PROVIDERS},
     learning::{
         induction::{AGENT, EXTRACTIVE},
-        worker::{Induction, Plan},
+        worker::{Induction, InductionPlan},
     },
     privacy::sanitize::brief,
 };
 
 /// The extractor of outcome-based lessons. Recovery and correction lessons always come from rules.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Backend {
+pub(crate) enum ExtractorBackend {
     /// Rules, applied at once.
     Extractive,
     /// The caller's own model, which requests the prompt later.
@@ -23,10 +23,10 @@ pub(crate) enum Backend {
     /// Runs are stored and nothing at all is extracted.
     None,
     /// A model service, through the job queue.
-    Model(Plan),
+    Model(InductionPlan),
 }
 
-impl Backend {
+impl ExtractorBackend {
     /// The backend that a request names. The request's model options override the `configured` ones.
     pub fn named(name: &str, model: &api::ModelRequest, configured: &InductionOptions) -> ApiResult<Self> {
         let backend = match name {
@@ -64,11 +64,11 @@ impl Backend {
         let named = named.with_provider(provider).map_err(ApiError::bad_request)?;
         // Another provider's URL and model are not defaults for this one.
         let options = if named.has_provider_of(configured) { named.over(configured.clone()) } else { named };
-        Plan::of(&options).map(Self::Model).map_err(ApiError::bad_request)
+        InductionPlan::of(&options).map(Self::Model).map_err(ApiError::bad_request)
     }
 
     /// The model service, if this is one.
-    pub fn plan(&self) -> Option<&Plan> {
+    pub fn plan(&self) -> Option<&InductionPlan> {
         if let Self::Model(plan) = self { Some(plan) } else { None }
     }
 
@@ -76,7 +76,7 @@ impl Backend {
     pub fn for_ended_runs(induction: &Induction) -> Self {
         let options = &induction.configured;
         let wanted = options.provider.is_some() && options.ended.unwrap_or(DEFAULT_ENDED);
-        if wanted && let Ok(plan) = Plan::of(options) { Self::Model(plan) } else { Self::Extractive }
+        if wanted && let Ok(plan) = InductionPlan::of(options) { Self::Model(plan) } else { Self::Extractive }
     }
 }
 

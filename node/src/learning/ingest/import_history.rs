@@ -30,7 +30,7 @@ const SERIES_MS: u64 = 10 * 60 * 1000;
 
 /// An import that wrote something.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct PastImport {
+pub(crate) struct LoggedImport {
     /// Zero until it is saved.
     pub id: u64,
     /// The timestamp of its records.
@@ -65,18 +65,18 @@ pub(crate) enum Reflected {
 }
 
 /// The recent imports of a home.
-pub(crate) struct ImportHistory<'a> {
+pub(crate) struct RecentImports<'a> {
     ingest: &'a Ingest,
     dir: PathBuf,
 }
 
-impl<'a> ImportHistory<'a> {
+impl<'a> RecentImports<'a> {
     pub fn new(ingest: &'a Ingest, home: &Path) -> Self {
         Self { ingest, dir: home.join(DIR) }
     }
 
     /// Oldest first.
-    pub fn entries(&self) -> Vec<PastImport> {
+    pub fn entries(&self) -> Vec<LoggedImport> {
         entries(self.ingest)
     }
 
@@ -85,10 +85,10 @@ impl<'a> ImportHistory<'a> {
         let entries = self.entries();
         let now_ms = self.ingest.now_ms();
         let follows_undo = entries.iter().any(|entry| entry.is_undone && entry.banks.contains(&bank));
-        let continues = |last: &&PastImport| {
+        let continues = |last: &&LoggedImport| {
             is_series && last.is_series && !last.is_undone && now_ms.abs_diff(last.stamp_ms) < SERIES_MS
         };
-        let entry = entries.last().filter(continues).cloned().unwrap_or_else(|| PastImport {
+        let entry = entries.last().filter(continues).cloned().unwrap_or_else(|| LoggedImport {
             id: 0,
             stamp_ms: self.ingest.imports.reserve_stamp(now_ms),
             banks: vec![bank],
@@ -104,7 +104,7 @@ impl<'a> ImportHistory<'a> {
     }
 
     /// Stores an entry, and numbers it if it is new.
-    pub fn save(&self, entry: &mut PastImport) -> Result<()> {
+    pub fn save(&self, entry: &mut LoggedImport) -> Result<()> {
         let _updating = self.ingest.imports.updating.lock();
         let mut entries = self.entries();
         if entry.id == 0 {
@@ -112,7 +112,7 @@ impl<'a> ImportHistory<'a> {
         }
         entries.retain(|other| other.id != entry.id);
         entries.insert(entries.partition_point(|other| other.id < entry.id), entry.clone());
-        let expired: Vec<PastImport> = entries.drain(..entries.len().saturating_sub(MAX_ENTRIES)).collect();
+        let expired: Vec<LoggedImport> = entries.drain(..entries.len().saturating_sub(MAX_ENTRIES)).collect();
         self.write(&entries)?;
         for entry in expired.iter().chain(Some(&*entry).filter(|entry| entry.is_undone)) {
             files::remove(&self.runs_file(entry))?;
@@ -123,7 +123,7 @@ impl<'a> ImportHistory<'a> {
     }
 
     /// The storage keys of the runs that an import added. Some may not be stored.
-    pub fn runs(&self, entry: &PastImport) -> Result<BTreeSet<RunDigest>> {
+    pub fn runs(&self, entry: &LoggedImport) -> Result<BTreeSet<RunDigest>> {
         let binary = read(&self.binary_runs_file(entry))?;
         let mut runs: BTreeSet<RunDigest> = binary.as_chunks().0.iter().copied().collect();
         let path = self.runs_file(entry);
@@ -155,7 +155,7 @@ impl<'a> ImportHistory<'a> {
 
     /// Lets the undo of the import with this timestamp reach a further bank.
     pub fn add_bank(&self, stamp_ms: u64, bank: BankId) -> Result<()> {
-        let is_open = |entry: &PastImport| entry.stamp_ms == stamp_ms && !entry.is_undone;
+        let is_open = |entry: &LoggedImport| entry.stamp_ms == stamp_ms && !entry.is_undone;
         let Some(mut entry) = self.entries().into_iter().find(is_open) else { return Ok(()) };
         if entry.banks.contains(&bank) {
             return Ok(());
@@ -164,7 +164,7 @@ impl<'a> ImportHistory<'a> {
         self.save(&mut entry)
     }
 
-    /// The entry of [`PastImport::held_out`] with this `name`, for the import with this timestamp.
+    /// The entry of [`LoggedImport::held_out`] with this `name`, for the import with this timestamp.
     pub fn held_out(&self, stamp_ms: u64, name: &str) -> Option<HeldOutCases> {
         self.entries().iter().find(|entry| entry.stamp_ms == stamp_ms)?.held_out.get(name).copied()
     }
@@ -178,7 +178,7 @@ impl<'a> ImportHistory<'a> {
         self.write(&entries)
     }
 
-    fn write(&self, entries: &[PastImport]) -> Result<()> {
+    fn write(&self, entries: &[LoggedImport]) -> Result<()> {
         Ok(self.ingest.store.set_setting(SETTING, serde_json::json!(entries).to_string().as_bytes())?)
     }
 
@@ -186,23 +186,23 @@ impl<'a> ImportHistory<'a> {
         self.dir.join(format!("{stamp_ms}.reflected"))
     }
 
-    fn append_runs(&self, entry: &PastImport, runs: &[RunDigest]) -> Result<(), FileError> {
+    fn append_runs(&self, entry: &LoggedImport, runs: &[RunDigest]) -> Result<(), FileError> {
         let keys: Vec<String> = runs.iter().map(|run| HEXLOWER.encode(run)).collect();
         append(&self.runs_file(entry), &keys)
     }
 
-    fn runs_file(&self, entry: &PastImport) -> PathBuf {
+    fn runs_file(&self, entry: &LoggedImport) -> PathBuf {
         self.dir.join(format!("{}.runs.jsonl", entry.stamp_ms))
     }
 
     /// Earlier releases wrote the keys back to back, without a checksum.
-    fn binary_runs_file(&self, entry: &PastImport) -> PathBuf {
+    fn binary_runs_file(&self, entry: &LoggedImport) -> PathBuf {
         self.dir.join(format!("{}.runs", entry.stamp_ms))
     }
 }
 
 /// An unreadable setting counts as empty, which undoes nothing.
-pub(super) fn entries(ingest: &Ingest) -> Vec<PastImport> {
+pub(super) fn entries(ingest: &Ingest) -> Vec<LoggedImport> {
     ingest.store.setting(SETTING).and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default()
 }
 
@@ -222,14 +222,14 @@ fn append(path: &Path, items: &[impl Serialize]) -> Result<(), FileError> {
 
 /// Records what an import in progress adds.
 pub(crate) struct ImportLog<'a> {
-    history: ImportHistory<'a>,
+    history: RecentImports<'a>,
     pub stamp_ms: u64,
     follows_undo: bool,
     state: Mutex<State>,
 }
 
 struct State {
-    entry: PastImport,
+    entry: LoggedImport,
     runs: BTreeSet<RunDigest>,
     /// Longer versions of runs that were stored before. An undo keeps them, because the shorter ones are gone.
     kept: BTreeSet<RunDigest>,

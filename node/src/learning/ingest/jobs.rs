@@ -13,7 +13,7 @@ use super::{SourceId, error::Result, pipeline::Pipeline, waiting::WaitingLesson,
 use crate::{
     api::{self, Ask},
     banks::archive,
-    learning::worker::{Completion, Plan, Work},
+    learning::worker::{Completion, InductionPlan, Work},
 };
 
 /// A model's output. A job on an unlabelled run yields a verdict first, and lessons on its second pass.
@@ -93,7 +93,7 @@ fn without_ruined(ingest: &Ingest, work: &Work, drafts: Vec<Draft>, runs: &[Run]
 
 /// Stages a newly judged run and the jobs that its label makes possible.
 fn stage_verdict(pipeline: &mut Pipeline<'_>, work: &Work, digest: RunDigest, run: &Run) {
-    let plan = Plan::from(work);
+    let plan = InductionPlan::from(work);
     let row = archive::row(&work.bank, digest, run);
     if row.outcome == Outcome::Success && plan.procedures {
         pipeline.add_job(plan.work(work.bank, Ask::Procedures, vec![digest]), &[]);

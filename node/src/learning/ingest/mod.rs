@@ -65,23 +65,25 @@ use folklore_store::{
 
 pub(crate) use self::{
     bulk::{Bulk, MAX_REPORTED},
-    damage::Damage,
+    damage::RedactionLoss,
     dry_run::prompt_view,
     error::IngestError,
-    examples::{ExampleRow, GradedRun, LiveCase, OldExamples, Verdict},
-    extract::{Backend, is_label_free},
-    import_history::{DIR as IMPORTS_DIR, ImportHistory, ImportLog, PastImport, Reflected},
+    examples::{ExampleRow, GradedCase, GradedRun, LiveCase, OldExamples},
+    extract::{ExtractorBackend, is_label_free},
+    import_history::{DIR as IMPORTS_DIR, ImportLog, LoggedImport, RecentImports, Reflected},
     jobs::JobOutput,
     left_out::{LeftOut, OmissionReason},
     personal::SharedRule,
-    pipeline::{Pipeline, Report},
+    pipeline::{Pipeline, PipelineReport},
     pooling::maintain_pools,
     prepare::Rejected,
     provenance::Provenance,
     revision_journal::NewVersion,
     sources::{LessonSources, LinkedLesson, Relation},
     transcripts::is_continued,
-    waiting::{DIR as WAITING_DIR, DISCARDED_DIR, Doubts, Placement, WaitingBanks, WaitingLesson, WaitingLessons},
+    waiting::{
+        DIR as WAITING_DIR, DISCARDED_DIR, Doubts, LessonPlacement, WaitingBanks, WaitingLesson, WaitingLessons,
+    },
     writer::Ingest,
 };
 use self::{
@@ -165,7 +167,13 @@ impl Ingest {
     }
 
     /// Starts an import.
-    pub fn bulk<'a>(&'a self, bank: BankId, backend: Backend, dry_run: bool, log: &'a ImportLog<'a>) -> Bulk<'a> {
+    pub fn bulk<'a>(
+        &'a self,
+        bank: BankId,
+        backend: ExtractorBackend,
+        dry_run: bool,
+        log: &'a ImportLog<'a>,
+    ) -> Bulk<'a> {
         Bulk::new(self, bank, backend, dry_run, log)
     }
 

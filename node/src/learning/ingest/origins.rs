@@ -8,7 +8,7 @@ use folklore_store::learn;
 use parking_lot::Mutex;
 
 use crate::{
-    privacy::sanitize::{Operator, OperatorText, Supplied},
+    privacy::sanitize::{Operator, PromptAndTools, Supplied},
     timing,
     workspace::project::{Anchor, Checkout, Project, ProjectHistory, anchors, tracked_lines},
 };
@@ -35,7 +35,7 @@ impl Origins {
         }
     }
 
-    pub fn note_operator(&self, bank: BankId, text: &OperatorText, keeps_examples: bool, now_ms: u64) {
+    pub fn note_operator(&self, bank: BankId, text: &PromptAndTools, keeps_examples: bool, now_ms: u64) {
         let mut operators = self.operators.lock();
         let operator = Arc::make_mut(operators.entry(bank).or_default());
         if operator.is_full() {
@@ -120,7 +120,12 @@ mod tests {
         let filler = "x".repeat(200);
         for caller in 0..7 {
             let lines: Vec<String> = (0..1_000).map(|line| format!("Record {caller} {line} is {filler}.")).collect();
-            origins.note_operator(bank, &OperatorText::new(&lines.join("\n"), std::iter::empty()).unwrap(), false, 20);
+            origins.note_operator(
+                bank,
+                &PromptAndTools::new(&lines.join("\n"), std::iter::empty()).unwrap(),
+                false,
+                20,
+            );
         }
         assert!(origins.may_lack_prompt(&bank, 11));
         assert!(!origins.may_lack_prompt(&bank, 21));

@@ -16,7 +16,7 @@ use folklore_store::{
     storage::{
         bank::{Batch, ClaimOutcome},
         jobs::{JobId, QueueError, Queued, Settings},
-        runs::{RunRow, RunStored, log::Ending},
+        runs::{RunRow, RunStored, log::EndOfRun},
     },
 };
 
@@ -26,7 +26,7 @@ use super::{
     dedup::{Deduplicator, Repeat},
     dry_run::DryRun,
     error::{IngestError, Result},
-    extract::{Backend, is_label_free, is_unconfirmed},
+    extract::{ExtractorBackend, is_label_free, is_unconfirmed},
     import_history::ImportLog,
     left_out::OmissionReason,
     personal::PersonalRules,
@@ -44,7 +44,7 @@ use crate::{
     learning::{
         induction::trace,
         job_plan::JobPlan,
-        worker::{Plan, Work},
+        worker::{InductionPlan, Work},
     },
     privacy::{
         personal, readers,
@@ -64,7 +64,7 @@ const NO_PERSONAL_BANK: &str = "a standing instruction in its prompts may be per
 
 /// What a pipeline did since its report was last taken.
 #[derive(Debug, Default)]
-pub(crate) struct Report {
+pub(crate) struct PipelineReport {
     /// Lessons that this node taught for the first time.
     pub lessons: Vec<Lesson>,
     /// Known lessons seen in another run.
@@ -81,7 +81,7 @@ pub(crate) struct Report {
     pub notes: Vec<LessonId>,
 }
 
-impl Report {
+impl PipelineReport {
     pub fn lesson_ids(&self) -> Vec<String> {
         self.lessons.iter().map(|lesson| lesson.id().to_string()).collect()
     }
@@ -133,7 +133,7 @@ pub(crate) struct Pipeline<'a> {
     pub(super) dry: Option<DryRun>,
     /// Present in an import.
     pub(super) log: Option<&'a ImportLog<'a>>,
-    pub(super) report: Report,
+    pub(super) report: PipelineReport,
 }
 
 impl<'a> Pipeline<'a> {
@@ -153,18 +153,18 @@ impl<'a> Pipeline<'a> {
             sightings: None,
             dry: None,
             log: None,
-            report: Report::default(),
+            report: PipelineReport::default(),
         }
     }
 
     /// Stages runs with the lessons or jobs that each yields by itself. `rows`, `runs` and `plans` are parallel.
-    pub(super) fn add_runs(&mut self, rows: Vec<RunRow>, runs: &[Run], plans: &[JobPlan], backend: &Backend) {
+    pub(super) fn add_runs(&mut self, rows: Vec<RunRow>, runs: &[Run], plans: &[JobPlan], backend: &ExtractorBackend) {
         if self.dry.is_none() {
             for (row, run) in rows.iter().zip(runs) {
                 self.ingest.results().link_transcript(row.digest, run);
             }
         }
-        if *backend == Backend::Extractive {
+        if *backend == ExtractorBackend::Extractive {
             if !runs.is_empty() && runs.iter().all(trace::is_trace) {
                 let reason = "only a model can split a reasoning trace: import it again with --induce";
                 runs.iter().for_each(|run| self.report.explain(describe(run), reason));
@@ -174,13 +174,13 @@ impl<'a> Pipeline<'a> {
         }
         for ((row, run), plan) in rows.iter().zip(runs).zip(plans) {
             let reason = match backend {
-                Backend::Extractive => break,
-                Backend::None => "no backend was chosen: 'folklore induce RUN' extracts lessons later",
-                Backend::Agent => {
+                ExtractorBackend::Extractive => break,
+                ExtractorBackend::None => "no backend was chosen: 'folklore induce RUN' extracts lessons later",
+                ExtractorBackend::Agent => {
                     self.extract_label_free(run, None);
                     "it waits for the agent's own model: 'folklore induce RUN --backend agent'"
                 }
-                Backend::Model(_) => {
+                ExtractorBackend::Model(_) => {
                     self.extract_label_free(run, None);
                     plan.works(self.bank, row.digest).for_each(|work| self.add_job(work, &[run]));
                     if plan.replaces_routine() || !plan.inductions.is_empty() {
@@ -352,7 +352,7 @@ impl<'a> Pipeline<'a> {
     }
 
     /// The job that has a model contrast a task's runs, if the task has both outcomes.
-    pub(super) fn contrast_job(&self, task: &str, plan: &Plan) -> Option<Work> {
+    pub(super) fn contrast_job(&self, task: &str, plan: &InductionPlan) -> Option<Work> {
         let group = self.contrast_group(task, MAX_GROUP);
         (!group.is_empty()).then(|| plan.work(self.bank, Ask::Contrast, group))
     }
@@ -577,14 +577,14 @@ impl<'a> Pipeline<'a> {
     }
 
     /// Commits everything staged and returns the report.
-    pub fn finish(&mut self) -> Result<Report> {
+    pub fn finish(&mut self) -> Result<PipelineReport> {
         self.commit(Settings::new(), None)?;
         Ok(take(&mut self.report))
     }
 
     /// Commits everything staged together with `settings` and `ending`. A full job queue commits nothing, because a
     /// run stored without its job would never be processed.
-    pub(super) fn commit(&mut self, mut settings: Settings, ending: Option<&Ending>) -> Result<()> {
+    pub(super) fn commit(&mut self, mut settings: Settings, ending: Option<&EndOfRun>) -> Result<()> {
         self.reserve_jobs()?;
         // The rules come first: an import that is repeated after a crash does not read a stored run again.
         match &mut self.rules {

@@ -9,7 +9,7 @@ use folklore_protocol::{AuthorId, BankId, LessonId};
 use parking_lot::Mutex;
 
 use crate::{
-    precedents::{CaseId, SetAside, pooled::Version},
+    precedents::{CaseId, SetAside, pooled::CaseVersion},
     recall::record_cursor::RecordCursor,
 };
 
@@ -48,7 +48,7 @@ pub(super) struct Follower {
 /// One of this site's lessons whose erasure it has not requested.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct Publication {
-    pub version: Version,
+    pub version: CaseVersion,
     pub state: Sent,
 }
 
@@ -71,9 +71,9 @@ pub(super) struct Publisher {
     /// The revisions of the site's cases and of its follower when they were last compared.
     pub compared: Option<(u64, u64)>,
     /// The newest first.
-    pub unsent: Vec<(Version, CaseId)>,
+    pub unsent: Vec<(CaseVersion, CaseId)>,
     /// The cases that no lesson can hold.
-    pub unfit: HashSet<Version>,
+    pub unfit: HashSet<CaseVersion>,
     /// Why the unsent cases must wait.
     pub refusal: Option<String>,
     /// Whether a withdrawn case has yet to be erased.

@@ -44,7 +44,7 @@ pub(super) type PreparedBatch = Vec<(Result<PreparedLesson, Rejected>, Redaction
 /// Prepares lessons for one bank.
 pub(super) struct Preparer {
     pub store: Store,
-    pub public_writer: Option<public::Writer>,
+    pub public_writer: Option<public::PublicRole>,
     pub is_dry_run: bool,
 }
 

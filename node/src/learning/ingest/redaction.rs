@@ -4,7 +4,7 @@ use folklore_protocol::{BankId, Evidence, Lesson, LessonDraft};
 use folklore_store::{learn::Draft, lesson_class::Classified, run::Run};
 
 use super::{
-    damage::{self, Damage},
+    damage::{self, RedactionLoss},
     error::Result,
     waiting::WaitingLesson,
     writer::Ingest,
@@ -13,7 +13,7 @@ use crate::privacy::{
     personal,
     readers::public,
     run_policy::{RunPolicy, recorded_name},
-    sanitize::{OperatorText, Redactions, Strictness, Supplied, placeholder, routine},
+    sanitize::{PromptAndTools, Redactions, Strictness, Supplied, placeholder, routine},
 };
 
 /// Redacts lessons for the readers of a bank.
@@ -106,7 +106,7 @@ impl Redaction<'_> {
     }
 
     /// Remembers the system prompt and the tools of a conversation whose lessons go to `bank`.
-    pub fn note_operator(&self, bank: BankId, text: &OperatorText) {
+    pub fn note_operator(&self, bank: BankId, text: &PromptAndTools) {
         self.ingest.origins.note_operator(bank, text, self.ingest.library.has_examples(&bank), self.ingest.now_ms());
     }
 
@@ -128,17 +128,21 @@ impl Redaction<'_> {
     }
 
     /// `None` for a private bank.
-    pub fn public_writer(&self, bank: &BankId) -> Option<public::Writer> {
+    pub fn public_writer(&self, bank: &BankId) -> Option<public::PublicRole> {
         if !self.ingest.is_public(bank) {
             return None;
         }
-        Some(if self.ingest.library.curates(bank) { public::Writer::Curator } else { public::Writer::Contributor })
+        Some(if self.ingest.library.curates(bank) {
+            public::PublicRole::Curator
+        } else {
+            public::PublicRole::Contributor
+        })
     }
 
     /// `None` if agents would get the whole lesson.
-    pub fn damage(&self, bank: &BankId, draft: &Draft, supplied: &Supplied) -> Option<Damage> {
+    pub fn damage(&self, bank: &BankId, draft: &Draft, supplied: &Supplied) -> Option<RedactionLoss> {
         let (draft, supplied) = self.for_redaction(bank, draft.clone(), supplied.clone());
-        Damage::of(draft, &supplied)
+        RedactionLoss::of(draft, &supplied)
     }
 
     /// Unmasks the labels of the bank's system prompts in texts that a model is about to read.
@@ -154,7 +158,8 @@ impl Redaction<'_> {
         let (draft, mut supplied) = self.for_redaction(&bank, draft, supplied);
         let mut declared = supplied.clone();
         declared.set_strictness(Strictness::SecretsOnly);
-        let is_whole_if_declared = Damage::of(draft.clone(), &declared).is_none_or(|damage| damage.words.is_empty())
+        let is_whole_if_declared = RedactionLoss::of(draft.clone(), &declared)
+            .is_none_or(|damage| damage.words.is_empty())
             && !words.iter().any(|word| placeholder::occurs_in(word));
         let Draft { mut fields, mut evidence } = draft;
         supplied.keep_words(&words);

@@ -7,11 +7,11 @@ use folklore_store::{
     run::{MAX_STEP_TEXT_BYTES, Run},
     storage::{
         jobs::Settings,
-        runs::{RunRow, log::Ending},
+        runs::{RunRow, log::EndOfRun},
     },
 };
 
-use super::{error::Result, extract::Backend, pipeline::Report, relabel, unattended, writer::Ingest};
+use super::{error::Result, extract::ExtractorBackend, pipeline::PipelineReport, relabel, unattended, writer::Ingest};
 use crate::{
     banks::archive,
     learning::job_plan::JobPlan,
@@ -36,7 +36,7 @@ impl RunIngest<'_> {
         Redactions::default().sanitize_run(&mut run, MAX_STEP_TEXT_BYTES);
         let mut pipeline = self.ingest.pipeline(*bank);
         pipeline.extract_label_free(&run, Some(session));
-        let Report { lessons, strengthened, .. } = pipeline.finish()?;
+        let PipelineReport { lessons, strengthened, .. } = pipeline.finish()?;
         // A first claim on a peer's lesson appears in both lists.
         let new: Vec<_> = lessons.iter().map(Lesson::id).filter(|id| !strengthened.contains(id)).collect();
         Ok([new, strengthened].concat())
@@ -44,14 +44,20 @@ impl RunIngest<'_> {
 
     /// Erases a run's checkpoint, and commits the sanitized run with its lessons. Neither a changed policy nor a full job
     /// queue prevents the run from ending.
-    pub fn close_checkpoint(&self, bank: &BankId, run: &Run, ending: &Ending, plan: &JobPlan) -> Result<Report> {
+    pub fn close_checkpoint(
+        &self,
+        bank: &BankId,
+        run: &Run,
+        ending: &EndOfRun,
+        plan: &JobPlan,
+    ) -> Result<PipelineReport> {
         let mut pipeline = self.ingest.pipeline(*bank);
         let row = archive::row(bank, ending.digest, run);
         if let Err(error) = self.ingest.check_may_write(bank) {
             pipeline.add_row(row);
             pipeline.report.explain(&run.source, error);
         } else {
-            let backend = Backend::for_ended_runs(&self.ingest.induction);
+            let backend = ExtractorBackend::for_ended_runs(&self.ingest.induction);
             pipeline.add_runs(vec![row], slice::from_ref(run), slice::from_ref(plan), &backend);
         }
         pipeline.reserve_run_jobs(&run.source);
@@ -61,7 +67,7 @@ impl RunIngest<'_> {
 
     /// Stores a run under `digest` with its present label, and with the induction that `plan` calls for. Retracts
     /// what rested on an earlier label.
-    pub fn relabel(&self, bank: &BankId, digest: RunDigest, run: &Run, plan: &JobPlan) -> Result<Report> {
+    pub fn relabel(&self, bank: &BankId, digest: RunDigest, run: &Run, plan: &JobPlan) -> Result<PipelineReport> {
         let old = self.ingest.store.run_outcome(&digest).unwrap_or(Outcome::Unknown);
         let row = RunRow { over: old, ..archive::row(bank, digest, run) };
         if old != Outcome::Unknown && old != row.outcome {
@@ -79,10 +85,10 @@ impl RunIngest<'_> {
     }
 
     /// Contrasts a task's stored runs after one of them ended, or queues that for the model. Idempotent.
-    pub fn contrast_task(&self, bank: &BankId, task_key: &str) -> Result<Report> {
+    pub fn contrast_task(&self, bank: &BankId, task_key: &str) -> Result<PipelineReport> {
         let mut pipeline = self.ingest.pipeline(*bank);
         let task = archive::task_in_bank(bank, task_key);
-        if let Backend::Model(plan) = Backend::for_ended_runs(&self.ingest.induction) {
+        if let ExtractorBackend::Model(plan) = ExtractorBackend::for_ended_runs(&self.ingest.induction) {
             if let Some(work) = pipeline.contrast_job(&task, &plan).filter(|work| !pipeline.was_done(work)) {
                 pipeline.add_job(work, &[]);
             }

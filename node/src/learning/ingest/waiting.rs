@@ -22,7 +22,7 @@ use crate::{
     config::private_files as files,
     environment::environment_of,
     integrity,
-    learning::lines::Place,
+    learning::lines::LinePosition,
     recall::kind_of_work::work_tags,
     scope::{self, StatedScope},
 };
@@ -45,7 +45,7 @@ pub(crate) struct WaitingLesson {
     /// Whether it would lose none of `words` in a bank that removes only secrets.
     pub is_whole_if_declared: bool,
     /// Present for a reflection's lesson. One from labelled runs is stored as it is.
-    pub placement: Option<Placement>,
+    pub placement: Option<LessonPlacement>,
     /// The runs or the conversation that it came from, and with which it is erased.
     pub sources: Vec<SourceId>,
     /// Those of `sources` that its writer has read, and that it does not rest on.
@@ -55,7 +55,7 @@ pub(crate) struct WaitingLesson {
     pub import_stamp_ms: Option<u64>,
     /// Present if it is one line of the lesson that `placement` replaces.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub line: Option<Place>,
+    pub line: Option<LinePosition>,
     /// See [`Doubts::concern`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub concern: Option<String>,
@@ -74,7 +74,7 @@ pub(crate) struct Doubts {
 
 /// Where a reflection's lesson goes.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Placement {
+pub(crate) struct LessonPlacement {
     /// The project's tags, the main one first.
     pub projects: Vec<String>,
     pub scope: StatedScope,

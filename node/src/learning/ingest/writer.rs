@@ -9,7 +9,7 @@ use folklore_store::{
     storage::{
         bank::{Batch, Store, Written},
         jobs::Settings,
-        runs::log::Ending,
+        runs::log::EndOfRun,
     },
 };
 use parking_lot::Mutex;
@@ -32,7 +32,7 @@ use crate::{
     },
     config::home::Home,
     learning::worker::Induction,
-    privacy::sanitize::OperatorText,
+    privacy::sanitize::PromptAndTools,
     recall::Library,
     stats::{metrics::Metrics, usage::Usage},
 };
@@ -75,7 +75,7 @@ pub(crate) struct Ingest {
 
 impl Ingest {
     /// The work tags of a live run. The statistics note its agent's tools.
-    pub fn identify_agent(&self, operator: &OperatorText, run: &str) -> Vec<String> {
+    pub fn identify_agent(&self, operator: &PromptAndTools, run: &str) -> Vec<String> {
         let work = self.library.agents.identify(operator, run, self.now_ms());
         self.usage().note_tools(work.first(), operator);
         work
@@ -265,7 +265,7 @@ impl Ingest {
         bank: &BankId,
         batch: Batch,
         settings: &Settings,
-        end: Option<&Ending>,
+        end: Option<&EndOfRun>,
     ) -> Result<Written> {
         self.commit_at(bank, batch, settings, end, None, &[])
     }
@@ -277,7 +277,7 @@ impl Ingest {
         bank: &BankId,
         batch: Batch,
         settings: &Settings,
-        end: Option<&Ending>,
+        end: Option<&EndOfRun>,
         stamp_ms: Option<u64>,
         analyses: &[Analysis],
     ) -> Result<Written> {

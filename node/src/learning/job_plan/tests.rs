@@ -3,8 +3,8 @@ use crate::config::induction::InductionOptions;
 
 fn configured() -> Models {
     let options = InductionOptions { model: Some("writer".into()), ..InductionOptions::default() };
-    let model = Plan::of(&options.with_provider("openai").unwrap()).unwrap();
-    Models { is_requested: false, ..Models::requested(&Plan { judge: true, procedures: true, ..model }) }
+    let model = InductionPlan::of(&options.with_provider("openai").unwrap()).unwrap();
+    Models { is_requested: false, ..Models::requested(&InductionPlan { judge: true, procedures: true, ..model }) }
 }
 
 fn jobs(run: RunFacts, models: &Models) -> (Option<ReflectionKind>, Vec<Ask>) {
@@ -70,7 +70,7 @@ fn without_a_model_the_extractor_learns_from_every_grade() {
 #[test]
 fn every_route_plans_one_reflection_and_only_the_inductions_that_were_turned_on() {
     let with_extras = configured();
-    let induction = configured().induction.map(|model| Plan { judge: false, procedures: false, ..model });
+    let induction = configured().induction.map(|model| InductionPlan { judge: false, procedures: false, ..model });
     let models = Models { induction, ..configured() };
     let selective = Some(ReflectionKind::Selective);
     for outcome in [Outcome::Success, Outcome::Failure, Outcome::Unknown] {

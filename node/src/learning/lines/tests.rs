@@ -1,7 +1,7 @@
 use super::*;
 
 /// The stored text of a rewrite whose lines with `!` are withheld, and each of those with its place.
-fn withhold<'a>(old: &'a str, new: &'a str) -> (String, Vec<(&'a str, Place)>) {
+fn withhold<'a>(old: &'a str, new: &'a str) -> (String, Vec<(&'a str, LinePosition)>) {
     let rewrite = Rewrite { new: new.lines().collect(), old: old.lines().collect(), moved: Vec::new() };
     let withheld = Vec::from_iter((0..rewrite.new.len()).filter(|at| rewrite.new[*at].contains('!')));
     let (text, places) = rewrite.without(&withheld);

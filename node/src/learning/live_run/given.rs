@@ -11,19 +11,19 @@ use super::LiveRun;
 use crate::{
     learning::{
         episodes::trial::Trial,
-        run_log::session::{LogEntry, Offer},
+        run_log::session::{LogEntry, OfferedLesson},
     },
     recall::{Seen, examples::GivenExamples},
 };
 
 /// A lesson in a reply.
-pub(crate) struct GivenLesson {
+pub(crate) struct LessonInReply {
     pub id: LessonId,
     /// Its size, if it has come only because it is similar.
     pub searched_chars: Option<usize>,
 }
 
-impl From<LessonId> for GivenLesson {
+impl From<LessonId> for LessonInReply {
     fn from(id: LessonId) -> Self {
         Self { id, searched_chars: None }
     }
@@ -37,7 +37,7 @@ impl LiveRun<'_> {
     }
 
     /// Notes the lessons in the reply to `event`, apart from those that the agent has just had. `bank` is the run's.
-    pub fn give(&mut self, event: &str, bank: &BankId, lessons: impl IntoIterator<Item = GivenLesson>) {
+    pub fn give(&mut self, event: &str, bank: &BankId, lessons: impl IntoIterator<Item = LessonInReply>) {
         let ingest = &self.runs.ingest;
         let session = self.session();
         let context = session.context(None);
@@ -48,7 +48,7 @@ impl LiveRun<'_> {
             }
         }
         let mut entries = Vec::new();
-        for GivenLesson { id, searched_chars } in lessons {
+        for LessonInReply { id, searched_chars } in lessons {
             if recent.values().any(|known| *known == id) {
                 continue;
             }
@@ -59,8 +59,8 @@ impl LiveRun<'_> {
             };
             recent.insert(key.clone(), id);
             let bank = ingest.results().with_banks(bank, &[id]).first().map_or(*bank, |(own, _)| *own);
-            let offer = Offer::new(id, bank, event, session.steps, Some(Trial::Waiting));
-            entries.push(LogEntry::Offer { identity: key, offer: Offer { searched_chars, ..offer } });
+            let offer = OfferedLesson::new(id, bank, event, session.steps, Some(Trial::Waiting));
+            entries.push(LogEntry::Offer { identity: key, offer: OfferedLesson { searched_chars, ..offer } });
         }
         self.note(entries);
     }

@@ -15,7 +15,7 @@ use crate::{
         setup::LoggedSetup,
     },
     precedents::Listing,
-    privacy::sanitize::OperatorText,
+    privacy::sanitize::PromptAndTools,
     recall::Audience,
     scope::{HostDigest, ToolFingerprints},
 };
@@ -41,7 +41,7 @@ pub(crate) struct RunTools {
 
 impl RunTools {
     /// Those of a run with one agent.
-    pub fn of(operator: &OperatorText) -> Self {
+    pub fn of(operator: &PromptAndTools) -> Self {
         let definitions = operator.tool_definitions();
         let mut setup = LoggedSetup::default();
         setup.add_agent(&ToolFingerprints::of(&definitions), &[]);
@@ -93,13 +93,13 @@ impl LiveRuns {
     }
 
     /// The setup of a run that is only previewed.
-    pub fn previewed_setup(&self, offered: &ToolFingerprints, operator: Option<&OperatorText>) -> RunSetup {
+    pub fn previewed_setup(&self, offered: &ToolFingerprints, operator: Option<&PromptAndTools>) -> RunSetup {
         let mut logged = LoggedSetup::default();
         logged.add_agent(offered, &[]);
         RunSetup { logged, instructions: Vec::from_iter(operator.map(|it| self.instructions(it))) }
     }
 
-    fn instructions(&self, operator: &OperatorText) -> Arc<Instructions> {
+    fn instructions(&self, operator: &PromptAndTools) -> Arc<Instructions> {
         self.unlogged.instructions(operator, self.ingest.library().precedents.settings.is_enabled())
     }
 }
@@ -112,13 +112,13 @@ impl LiveRun<'_> {
     /// Takes the system prompt and the tools of the agent that begins the run or takes it over.
     ///
     /// It writes nothing, so that a run on a full disk still gets its lessons. See [`Self::save_setup`].
-    pub fn set_up(&mut self, bank: BankId, operator: &OperatorText, work: &[String]) {
+    pub fn set_up(&mut self, bank: BankId, operator: &PromptAndTools, work: &[String]) {
         self.runs.ingest.redaction().note_operator(bank, operator);
         self.expect_agent(operator, work);
     }
 
     /// Like [`Self::set_up`], for a run that may never begin. Redaction does not count its prompt yet.
-    pub fn expect_agent(&mut self, operator: &OperatorText, work: &[String]) {
+    pub fn expect_agent(&mut self, operator: &PromptAndTools, work: &[String]) {
         let new = self.runs.instructions(operator);
         let RunSetup { mut logged, mut instructions } = self.setup();
         logged.add_agent(&new.fingerprints, work);

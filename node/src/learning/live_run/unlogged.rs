@@ -17,7 +17,7 @@ use parking_lot::Mutex;
 use crate::{
     learning::run_log::{session::Session, setup::LoggedSetup},
     precedents::Listing,
-    privacy::sanitize::OperatorText,
+    privacy::sanitize::PromptAndTools,
     scope::ToolFingerprints,
 };
 
@@ -29,7 +29,7 @@ const MAX_SHARED: usize = 64;
 
 /// An agent's system prompt and tools, with what follows from them. Most runs of an agent share one.
 pub(super) struct Instructions {
-    pub operator: OperatorText,
+    pub operator: PromptAndTools,
     pub fingerprints: Arc<ToolFingerprints>,
     /// Empty if precedents are off.
     pub listing: Arc<Listing>,
@@ -90,7 +90,7 @@ impl UnloggedRuns {
     }
 
     /// The instructions with this text. Only precedents need a listing.
-    pub fn instructions(&self, operator: &OperatorText, needs_listing: bool) -> Arc<Instructions> {
+    pub fn instructions(&self, operator: &PromptAndTools, needs_listing: bool) -> Arc<Instructions> {
         if let Some(equal) = self.shared.lock().iter().filter_map(Weak::upgrade).find(|it| it.operator == *operator) {
             return equal;
         }
@@ -118,7 +118,7 @@ mod tests {
     fn long_prompts_wait_whole_in_bounded_memory_and_equal_ones_count_once() {
         let runs = UnloggedRuns::default();
         let set_up = |id: &str, prompt: &str| {
-            let instructions = runs.instructions(&OperatorText::new(prompt, std::iter::empty()).unwrap(), false);
+            let instructions = runs.instructions(&PromptAndTools::new(prompt, std::iter::empty()).unwrap(), false);
             runs.update(id, |run| run.instructions.push(instructions));
         };
         let prompt_of = |id: &str| runs.find(id, |run| run.instructions[0].operator.prompt().to_owned());

@@ -18,7 +18,7 @@ use tokio::task::spawn_blocking;
 use tokio_util::sync::CancellationToken;
 
 use self::question::SameMistakes;
-use super::worker::{Induction, Plan, Priority, QuestionError, ask_directly};
+use super::worker::{Induction, InductionPlan, Priority, QuestionError, ask_directly};
 use crate::{
     activity::Pacer,
     api::{ApiError, ApiResult},
@@ -45,7 +45,7 @@ pub(crate) struct MistakeJoins {
     pub store: Store,
     pub induction: Arc<Induction>,
     /// The writer's model, if this site has one.
-    pub plan: Option<Plan>,
+    pub plan: Option<InductionPlan>,
     /// Where a client gets its temporary folders.
     pub scratch: PathBuf,
 }
@@ -65,7 +65,7 @@ impl MistakeJoins {
         }
     }
 
-    async fn follow(&self, plan: &Plan) {
+    async fn follow(&self, plan: &InductionPlan) {
         let mut pacer = Pacer::new(timing::interval(ROUND_INTERVAL));
         let mut waiting = BTreeMap::new();
         loop {
@@ -77,7 +77,11 @@ impl MistakeJoins {
         }
     }
 
-    async fn round(&self, plan: &Plan, waiting: &mut BTreeMap<(BankId, SetDigest), Attempts>) -> ApiResult<()> {
+    async fn round(
+        &self,
+        plan: &InductionPlan,
+        waiting: &mut BTreeMap<(BankId, SetDigest), Attempts>,
+    ) -> ApiResult<()> {
         let open = self.open_comparisons().await?;
         waiting.retain(|key, _| open.iter().any(|it| (it.bank, it.digest) == *key));
         for comparison in open {
@@ -103,7 +107,12 @@ impl MistakeJoins {
         .await
     }
 
-    async fn compare(&self, plan: &Plan, comparison: OpenComparison, attempts: &mut Attempts) -> ApiResult<()> {
+    async fn compare(
+        &self,
+        plan: &InductionPlan,
+        comparison: OpenComparison,
+        attempts: &mut Attempts,
+    ) -> ApiResult<()> {
         let question = SameMistakes::new(&comparison.names, plan.prompt_bytes);
         let schemas = SameMistakes::schemas();
         let scratch = self.scratch.clone();

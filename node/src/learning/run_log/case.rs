@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{grade::CaseGrade, source::Source};
+use super::{grade::CaseGrade, source::CaseSource};
 use crate::learning::{render::Transcript, source_id::SourceId};
 
 /// A conversation at one moment. Its file is append-only, so folding that many entries gives the same steps again.
@@ -20,9 +20,9 @@ pub(crate) struct LogPosition {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum StepsLocation {
-    /// In the file of [`Source::conversation`].
+    /// In the file of [`CaseSource::conversation`].
     Log(LogPosition),
-    /// In the finished run [`Source::run`]. The writer reads them masked.
+    /// In the finished run [`CaseSource::run`]. The writer reads them masked.
     Bank,
 }
 
@@ -58,7 +58,7 @@ impl Excerpt {
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct StoredCase {
-    pub source: Source,
+    pub source: CaseSource,
     pub grade: CaseGrade,
     pub steps: CaseSteps,
 }

@@ -86,8 +86,8 @@ pub(crate) struct Session {
     pub in_bank: BankSteps,
     /// What the main agent was told.
     #[serde(flatten)]
-    main: Context,
-    subagents: BTreeMap<String, Context>,
+    main: AgentContext,
+    subagents: BTreeMap<String, AgentContext>,
     /// The number of requests for a lesson.
     pub requests: usize,
     /// The files that the project was last found to lack.
@@ -126,7 +126,7 @@ pub(crate) struct Session {
 /// What one agent has been told. A subagent does not see its parent's context.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Context {
+pub(crate) struct AgentContext {
     /// The event that was answered with the briefing.
     pub briefed_by: Option<String>,
     /// A reply was lost while it had no briefing, so its next event of any kind is to bring one.
@@ -134,7 +134,7 @@ pub(crate) struct Context {
     /// Whether the client has compacted it.
     pub compacted: bool,
     /// By [`folklore_store::sameness::identity`].
-    pub offers: BTreeMap<String, Offer>,
+    pub offers: BTreeMap<String, OfferedLesson>,
     /// Its examples since the last compaction.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub examples: Vec<GivenExamples>,
@@ -183,7 +183,7 @@ struct OwnedStep {
 
 /// A lesson that was injected, or reported to the user as held.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Offer {
+pub(crate) struct OfferedLesson {
     pub lesson: LessonId,
     pub bank: BankId,
     /// The event whose reply carried it.
@@ -213,7 +213,7 @@ pub(crate) struct Offer {
     pub awaits_error: bool,
 }
 
-impl Offer {
+impl OfferedLesson {
     /// A lesson in the reply to `event`, which came after `step` steps.
     pub fn new(lesson: LessonId, bank: BankId, event: &str, step: u32, trial: Option<Trial>) -> Self {
         Self {
@@ -301,7 +301,7 @@ pub(crate) enum LogEntry {
     },
     Offer {
         identity: String,
-        offer: Offer,
+        offer: OfferedLesson,
     },
     Examples {
         given: GivenExamples,
@@ -426,10 +426,10 @@ impl LogEntry {
     }
 }
 
-impl Context {
+impl AgentContext {
     /// The lessons that need not be given again, after `steps` steps of the conversation.
     pub fn seen(&self, steps: u32) -> BTreeMap<String, Seen> {
-        let seen = |offer: &Offer| match offer.trial {
+        let seen = |offer: &OfferedLesson| match offer.trial {
             None => Some(Seen::Held),
             Some(_) if offer.compacted || offer.withheld => None,
             Some(_) if steps.saturating_sub(offer.step) > REMINDER_STEPS => Some(Seen::LongAgo),
@@ -663,8 +663,8 @@ impl Session {
         }
     }
 
-    pub fn context(&self, subagent: Option<&str>) -> &Context {
-        static NEW: Context = Context {
+    pub fn context(&self, subagent: Option<&str>) -> &AgentContext {
+        static NEW: AgentContext = AgentContext {
             briefed_by: None,
             missed_briefing: false,
             compacted: false,
@@ -681,13 +681,13 @@ impl Session {
         subagent.map_or(&self.main, |id| self.subagents.get(id).unwrap_or(&NEW))
     }
 
-    fn context_mut(&mut self, subagent: Option<&str>) -> &mut Context {
+    fn context_mut(&mut self, subagent: Option<&str>) -> &mut AgentContext {
         let Some(id) = subagent else { return &mut self.main };
         if self.subagents.len() >= MAX_SUBAGENTS && !self.subagents.contains_key(id) {
             let idle = self.subagents.iter().min_by_key(|(_, context)| context.last_step).map(|(id, _)| id.clone());
             self.subagents.retain(|id, _| Some(id) != idle.as_ref());
         }
-        self.subagents.entry(id.to_owned()).or_insert(Context { last_step: self.steps, ..Context::default() })
+        self.subagents.entry(id.to_owned()).or_insert(AgentContext { last_step: self.steps, ..AgentContext::default() })
     }
 
     /// The recent steps of one agent.
@@ -743,7 +743,7 @@ impl Session {
 
     /// What is still shown of a recorded run after its end.
     pub fn with_only_examples(&self) -> Self {
-        let main = Context { examples: self.main.examples.clone(), ..Context::default() };
+        let main = AgentContext { examples: self.main.examples.clone(), ..AgentContext::default() };
         Self { main, lease: self.lease, ..Self::default() }
     }
 
@@ -775,7 +775,7 @@ impl Session {
         self.run(&self.main, self.window.iter().map(|it| &it.step).collect())
     }
 
-    fn run(&self, context: &Context, steps: Vec<&Step>) -> Run {
+    fn run(&self, context: &AgentContext, steps: Vec<&Step>) -> Run {
         let injected = context.offers.values().filter(|offer| offer.was_injected());
         Run {
             task_key: self.origin.session.clone(),

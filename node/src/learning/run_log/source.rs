@@ -11,7 +11,7 @@ use crate::{
     environment::{self, environment_of, names_project},
     learning::source_id::SourceId,
     mistakes::{MistakeAgent, MistakenRun},
-    precedents::Agent,
+    precedents::CaseAgent,
     privacy::run_policy::RunPolicy,
     recall::{kind_of_work::precedents_tag, routine_record::FailedRoutine},
     scope::{Host, ToolFingerprints},
@@ -19,7 +19,7 @@ use crate::{
 
 /// Where a case comes from.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Source {
+pub(crate) struct CaseSource {
     /// The name under which the conversation is erased.
     pub conversation: String,
     /// The client's id of the conversation, which hooks and transcripts share. A lesson counts once for it.
@@ -101,7 +101,7 @@ pub(crate) struct Source {
     pub may_have_failed_fix: bool,
 }
 
-impl Source {
+impl CaseSource {
     /// A conversation that took place at `at_ms`.
     pub fn new(conversation: String, agent: String, bank: BankId, policy: RunPolicy, at_ms: u64) -> Self {
         Self {
@@ -159,8 +159,8 @@ impl Source {
         }
     }
 
-    pub fn precedents_agent(&self) -> Agent {
-        Agent { bank: self.bank, project: self.projects.first().cloned(), work: precedents_tag(&self.work) }
+    pub fn precedents_agent(&self) -> CaseAgent {
+        CaseAgent { bank: self.bank, project: self.projects.first().cloned(), work: precedents_tag(&self.work) }
     }
 
     /// Whether it is one of many runs of a program, which may be read together.

@@ -7,7 +7,7 @@ const MAX_CRITERIA: usize = 256;
 
 /// The result of one evaluation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Verdict {
+pub(crate) struct EvaluatorVerdict {
     /// Identifies what was evaluated, such as the correctness of one trace.
     pub criterion: String,
     /// By the evaluator's clock. It orders only the verdicts on one criterion.
@@ -17,10 +17,10 @@ pub(crate) struct Verdict {
 
 /// The latest verdict on each criterion.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Verdicts(Vec<Verdict>);
+pub(crate) struct Verdicts(Vec<EvaluatorVerdict>);
 
 impl Verdicts {
-    pub fn add(&mut self, verdict: Verdict) {
+    pub fn add(&mut self, verdict: EvaluatorVerdict) {
         match self.0.iter_mut().find(|known| known.criterion == verdict.criterion) {
             Some(known) if known.at_ns > verdict.at_ns => {}
             Some(known) => *known = verdict,
@@ -60,11 +60,11 @@ mod tests {
 
     #[test]
     fn only_a_later_verdict_on_the_same_criterion_lifts_a_failure() {
-        let failure = Verdict { criterion: "correctness".into(), at_ns: 2, has_passed: false };
+        let failure = EvaluatorVerdict { criterion: "correctness".into(), at_ns: 2, has_passed: false };
         for (criterion, at_ns, outcome) in
             [("tone", 3, Outcome::Failure), ("correctness", 1, Outcome::Failure), ("correctness", 3, Outcome::Success)]
         {
-            let pass = Verdict { criterion: criterion.into(), at_ns, has_passed: true };
+            let pass = EvaluatorVerdict { criterion: criterion.into(), at_ns, has_passed: true };
             for order in [vec![failure.clone(), pass.clone()], vec![pass, failure.clone()]] {
                 let mut verdicts = Verdicts::default();
                 verdicts.merge(Verdicts(order));

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use folklore_fixes::{
-    Analysis, Cause, CauseKind, Dismissal, EPISODE_STEPS, Ending, EpisodeTracker, ToolKind, same_goal,
+    Analysis, Cause, CauseKind, Dismissal, EPISODE_STEPS, EpisodeEnd, EpisodeTracker, ToolKind, same_goal,
 };
 use folklore_store::run::{Step, one_line};
 use serde::Serialize;
@@ -153,13 +153,13 @@ impl FileFailures {
             for episode in &progress.episodes {
                 // Only a quick fix is short enough to quote.
                 let fix: Vec<&Step> = match episode.ending {
-                    Ending::QuickFix => episode.changes.iter().map(|step| &steps[*step]).collect(),
+                    EpisodeEnd::QuickFix => episode.changes.iter().map(|step| &steps[*step]).collect(),
                     _ => Vec::new(),
                 };
                 // An output's further errors are described too, although they are not counted.
                 let example = examples.of(&episode.cause, &steps[episode.failed_step], &fix);
                 if let Some(error) = self.note_fix(&episode.cause, example) {
-                    error.is_clear |= episode.ending != Ending::Fix;
+                    error.is_clear |= episode.ending != EpisodeEnd::Fix;
                 }
             }
             let first = failures.len();

@@ -36,7 +36,7 @@ const BATCH_FILES: usize = 64;
 
 /// Which transcripts count, and for which project.
 #[derive(Default)]
-pub(crate) struct Options {
+pub(crate) struct ScanOptions {
     /// Only sessions that started in or below this folder.
     pub within: Option<PathBuf>,
     /// Counts all sessions for the project of this folder.
@@ -72,7 +72,7 @@ struct Contents {
 }
 
 /// `progress` gets the bytes that have been dealt with since its last call. They add up to twice the files' size.
-pub(crate) fn scan(files: Vec<Found>, options: &Options, progress: &(dyn Fn(u64) + Sync)) -> Scan {
+pub(crate) fn scan(files: Vec<Found>, options: &ScanOptions, progress: &(dyn Fn(u64) + Sync)) -> Scan {
     let threads = std::thread::available_parallelism().map_or(1, usize::from).min(MAX_THREADS);
     let run = || {
         let mut scan = Scan::default();
@@ -101,7 +101,7 @@ fn skipped(file: &Found, item: Option<String>, reason: impl ToString) -> Skipped
 
 impl Scan {
     /// Returns the transcripts that may be read, the largest first.
-    fn survey(&mut self, files: Vec<Found>, options: &Options, progress: &(dyn Fn(u64) + Sync)) -> Vec<Transcript> {
+    fn survey(&mut self, files: Vec<Found>, options: &ScanOptions, progress: &(dyn Fn(u64) + Sync)) -> Vec<Transcript> {
         let survey = |file: Found| {
             let bytes = size(&file);
             let survey = file.problem.is_none().then(|| Survey::of(&file.path));
@@ -136,7 +136,7 @@ impl Scan {
         transcripts
     }
 
-    fn read(&mut self, transcripts: &[Transcript], options: &Options, progress: &(dyn Fn(u64) + Sync)) {
+    fn read(&mut self, transcripts: &[Transcript], options: &ScanOptions, progress: &(dyn Fn(u64) + Sync)) {
         let mut conversations = SessionGroups::default();
         let (originals, copies): (Vec<_>, Vec<_>) = transcripts.iter().partition(|it| conversations.add(&it.survey));
         self.transcripts = copies.len() as u64;

@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     activity::Pacer,
-    learning::worker::{Plan, Priority, QuestionError},
+    learning::worker::{InductionPlan, Priority, QuestionError},
     recall::{Danger, Harm, decisions::Decision, shown_text},
     timing,
 };
@@ -39,7 +39,7 @@ struct Case {
 
 pub(super) struct Judge<'s> {
     screening: &'s Screening,
-    plan: &'s Plan,
+    plan: &'s InductionPlan,
     docket: Docket,
     /// The latest reason why a skipped lesson has no verdict.
     unanswered: Option<String>,
@@ -58,7 +58,7 @@ struct Docket {
 struct Pause(String);
 
 impl<'s> Judge<'s> {
-    pub fn new(screening: &'s Screening, plan: &'s Plan) -> Self {
+    pub fn new(screening: &'s Screening, plan: &'s InductionPlan) -> Self {
         Self { screening, plan, docket: Docket::default(), unanswered: None }
     }
 

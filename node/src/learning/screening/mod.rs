@@ -25,7 +25,7 @@ use self::{
 };
 use super::{
     ingest::Ingest,
-    worker::{Induction, Plan, Priority, QuestionError, ask_directly},
+    worker::{Induction, InductionPlan, Priority, QuestionError, ask_directly},
 };
 use crate::{
     activity::{self, Pacer},
@@ -74,7 +74,7 @@ impl Screening {
     }
 
     /// Whether the model's verdicts may count for other members. It takes the check once after each start.
-    async fn may_sign(&self, plan: &Plan) -> Result<bool, QuestionError> {
+    async fn may_sign(&self, plan: &InductionPlan) -> Result<bool, QuestionError> {
         let take_check = || async {
             let verdicts = self.ask(plan, Subject::Texts, &check::notes(), Priority::BesideJobs).await?;
             let Err(cause) = check::grade(&verdicts) else { return Ok(true) };
@@ -86,7 +86,7 @@ impl Screening {
         self.has_passed_check.get_or_try_init(take_check).await.copied()
     }
 
-    async fn screen(&self, plan: &Plan, subject: Subject) {
+    async fn screen(&self, plan: &InductionPlan, subject: Subject) {
         let mut incoming = Incoming::new(subject, self.panels.clone());
         let mut pacer = Pacer::new(ROUND_INTERVAL);
         let mut backoff = INITIAL_BACKOFF;
@@ -145,7 +145,12 @@ impl Screening {
         }
     }
 
-    async fn screen_batch(&self, plan: &Plan, subject: Subject, batch: &[Advice]) -> Result<(), QuestionError> {
+    async fn screen_batch(
+        &self,
+        plan: &InductionPlan,
+        subject: Subject,
+        batch: &[Advice],
+    ) -> Result<(), QuestionError> {
         let notes: Vec<&str> = batch.iter().map(|advice| advice.text.as_str()).collect();
         let priority = if subject == Subject::Routines { Priority::BesideJobs } else { Priority::AfterJobs };
         let is_awaited = batch.iter().any(|advice| !advice.awaited_in.is_empty());
@@ -182,7 +187,7 @@ impl Screening {
     /// The harm in each note, if any.
     async fn ask(
         &self,
-        plan: &Plan,
+        plan: &InductionPlan,
         subject: Subject,
         notes: &[&str],
         priority: Priority,

@@ -2,7 +2,7 @@
 
 use folklore_store::{learn::Draft, sameness::Wording};
 
-use super::{Teacher, successor::Successor};
+use super::{Teacher, successor::SuccessorLesson};
 use crate::{
     api::{ApiResult, SupersedeResponse, SupersededLesson, TeachResponse},
     learning::ingest::NewVersion,
@@ -16,7 +16,7 @@ impl Teacher {
     /// `commit` must teach through a handle [for that version](crate::learning::ingest::Ingest::for_version).
     pub fn replace(
         &self,
-        mut successor: Successor,
+        mut successor: SuccessorLesson,
         commit: impl FnOnce(Draft, NewVersion) -> ApiResult<TeachResponse>,
     ) -> ApiResult<SupersedeResponse> {
         let catalogue = self.0.ingest.catalogue();

@@ -27,7 +27,7 @@ use parking_lot::Mutex;
 pub(crate) use self::{
     project_lesson::ProjectLesson,
     replacement::MAX_REPLACED,
-    successor::{ProjectSource, Replaced, Role, Sharing, Stated, Successor, rewording},
+    successor::{ProjectSource, Replaced, Role, Sharing, Stated, SuccessorLesson, rewording},
     text::{add_expiry, sounds_temporary, title},
     waiting_line::Destination,
 };

@@ -6,7 +6,7 @@ use folklore_store::lesson_class::Classified;
 use super::{Destination, ProjectLesson, Replaced, Teacher, waiting_line::next_version};
 use crate::{
     api::{ApiError, ApiResult, short_id},
-    learning::ingest::{Placement, Relation, WaitingLesson},
+    learning::ingest::{LessonPlacement, Relation, WaitingLesson},
     privacy::sanitize::{Strictness, Supplied},
 };
 
@@ -30,7 +30,7 @@ impl Teacher {
                 self.teach_project(next_version(&into, inserted.text, waiting))?.taught
             }
             (Destination::Itself, None) => ingest.teach_from(&bank, waiting.draft(), Supplied::approved())?,
-            (Destination::Itself, Some(Placement { projects, scope, replaces, merges })) => {
+            (Destination::Itself, Some(LessonPlacement { projects, scope, replaces, merges })) => {
                 let mut lesson = ProjectLesson::new(bank, projects, "", waiting.evidence.clone());
                 lesson.fields = waiting.fields.clone();
                 lesson.supersedes = Vec::from_iter(replaces.map(|(id, bank)| Replaced { id, bank }));

@@ -13,7 +13,7 @@ use folklore_store::{
 use super::{
     Teacher, audience,
     project_lesson::closest_lesson,
-    successor::{Replaced, Successor, is_history_tag},
+    successor::{Replaced, SuccessorLesson, is_history_tag},
 };
 use crate::{
     api::{ApiError, ApiResult, SupersedeEffect, SupersedeResponse, SupersededLesson, TeachResponse, supersede},
@@ -46,7 +46,7 @@ impl Teacher {
     /// The part of [`Self::replace`] for the old lessons that the successor covers.
     pub(super) fn replace_wholly(
         &self,
-        mut successor: Successor,
+        mut successor: SuccessorLesson,
         commit: impl FnOnce(Draft, NewVersion) -> ApiResult<TeachResponse>,
     ) -> ApiResult<SupersedeResponse> {
         if successor.old.is_empty() {
@@ -70,7 +70,7 @@ impl Teacher {
         for copy in &related.copies {
             self.inherit_from_copy(&mut successor, copy);
         }
-        let Successor { draft: Draft { mut fields, evidence }, is_exact, ref bank, ref old } = successor;
+        let SuccessorLesson { draft: Draft { mut fields, evidence }, is_exact, ref bank, ref old } = successor;
         for first_try in &related.first_tries {
             triggers::inherit_phrases(&mut fields, first_try);
         }

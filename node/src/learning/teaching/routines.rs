@@ -11,7 +11,7 @@ use super::Teacher;
 use crate::{
     api::{self, ApiError, ApiResult},
     privacy::sanitize::Redactions,
-    recall::authorship::Writer,
+    recall::authorship::LessonAuthor,
     scripts::routine,
 };
 
@@ -29,12 +29,12 @@ impl PersonsRoutine {
         if earlier.is_none() && !fields.class().is_routine() {
             return Ok(None);
         }
-        let writer = Writer::named(&evidence.induced_by);
+        let writer = LessonAuthor::named(&evidence.induced_by);
         let is_from_agent = [api::MCP_AGENT, api::SHELL_AGENT].contains(&evidence.agent.as_str());
-        if writer == Writer::Agent || (writer == Writer::Person && is_from_agent) {
+        if writer == LessonAuthor::Agent || (writer == LessonAuthor::Person && is_from_agent) {
             return Err(ApiError::refused("an agent cannot write or replace a routine: report it as wrong instead"));
         }
-        if writer != Writer::Person {
+        if writer != LessonAuthor::Person {
             return Ok(None);
         }
         let mut stated = Self { name: fields.title.clone(), description: fields.task.clone() };

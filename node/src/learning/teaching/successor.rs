@@ -97,7 +97,7 @@ pub(crate) enum Sharing {
 }
 
 /// A lesson with all that it inherits, ready for [`Teacher::replace`].
-pub(crate) struct Successor {
+pub(crate) struct SuccessorLesson {
     pub draft: Draft,
     /// A person has confirmed a preview of this very change, so no copy or lookalike of an old lesson goes with it.
     pub is_exact: bool,
@@ -108,7 +108,13 @@ pub(crate) struct Successor {
 impl Teacher {
     /// Completes `draft`, a lesson for `bank` to which `stated.scope` has been applied, with what it inherits from `old`.
     /// Writes nothing.
-    pub fn successor(&self, bank: BankId, mut draft: Draft, stated: &Stated, old: &[Replaced]) -> ApiResult<Successor> {
+    pub fn successor(
+        &self,
+        bank: BankId,
+        mut draft: Draft,
+        stated: &Stated,
+        old: &[Replaced],
+    ) -> ApiResult<SuccessorLesson> {
         let ingest = &self.0.ingest;
         let catalogue = ingest.catalogue();
         let old: Vec<_> = old.iter().map(|it| Replaced { bank: ingest.shard_of(&it.bank, &it.id), ..*it }).collect();
@@ -177,11 +183,11 @@ impl Teacher {
         if inherited > 1 {
             draft.evidence.attempts = draft.evidence.attempts.max(inherited);
         }
-        Ok(Successor { draft, is_exact: false, bank, old: old.to_vec() })
+        Ok(SuccessorLesson { draft, is_exact: false, bank, old: old.to_vec() })
     }
 
     /// Lets a successor also take the place of a word-for-word copy of a lesson that it replaces.
-    pub(super) fn inherit_from_copy(&self, successor: &mut Successor, copy: &Lesson) {
+    pub(super) fn inherit_from_copy(&self, successor: &mut SuccessorLesson, copy: &Lesson) {
         let Draft { fields, evidence } = &mut successor.draft;
         triggers::inherit_phrases(fields, copy);
         let support = self.support_of(&Replaced { id: copy.id(), bank: successor.bank });

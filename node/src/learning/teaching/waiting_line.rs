@@ -11,7 +11,7 @@ use crate::{
     api::ApiResult,
     learning::{
         ingest::WaitingLesson,
-        lines::{self, Inserted, Place},
+        lines::{self, Inserted, LinePosition},
     },
     privacy::sanitize::{Supplied, is_automatic},
     recall::{
@@ -43,7 +43,7 @@ impl Teacher {
                 (id, base.unwrap_or_default(), place.clone())
             }
             None => match self.lesson_written_with(waiting)? {
-                Some(lesson) => (lesson.id(), lesson.content.clone(), Place::guess(line, &lesson.content)),
+                Some(lesson) => (lesson.id(), lesson.content.clone(), LinePosition::guess(line, &lesson.content)),
                 None => return Ok(Destination::Itself),
             },
         };

@@ -6,7 +6,7 @@ use super::{
     Induction,
     calls::{ModelCalls, ModelError},
     model::Model,
-    work::Plan,
+    work::InductionPlan,
 };
 use folklore_models::{
     Cause,
@@ -37,7 +37,7 @@ pub(crate) enum QuestionError {
 /// A client gets its temporary folders in `scratch`.
 pub(crate) async fn ask_directly(
     induction: &Arc<Induction>,
-    plan: &Plan,
+    plan: &InductionPlan,
     scratch: PathBuf,
     prompt: &Prompt,
     schemas: &Schemas,

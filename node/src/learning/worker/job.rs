@@ -54,13 +54,13 @@ pub(crate) enum Completion {
     Fail(String),
 }
 
-pub(crate) enum LoadError {
+pub(crate) enum JobLoadError {
     /// The job waits for runs that another node has.
     RunsUnavailable(String),
     Failed(String),
 }
 
-impl From<ApiError> for LoadError {
+impl From<ApiError> for JobLoadError {
     fn from(error: ApiError) -> Self {
         Self::Failed(error.message)
     }
@@ -68,7 +68,7 @@ impl From<ApiError> for LoadError {
 
 /// Gives the worker its jobs' contents.
 pub(crate) trait JobLoader: Send + Sync + 'static {
-    fn load(&self, job: &Job, work: &Work) -> impl Future<Output = Result<Box<dyn LoadedJob>, LoadError>> + Send;
+    fn load(&self, job: &Job, work: &Work) -> impl Future<Output = Result<Box<dyn LoadedJob>, JobLoadError>> + Send;
 
     /// A private folder for temporary files, which is emptied after a crash.
     fn scratch_dir(&self) -> PathBuf;

@@ -46,14 +46,14 @@ use self::{
 pub(crate) use self::{
     calls::{ModelCalls, ModelError},
     direct_call::{Priority, QuestionError, ask_directly},
-    job::{Completion, JobLoader, LoadError, LoadedJob},
-    question::{Question, ask, clear_terms, damage_or_none, objections},
+    job::{Completion, JobLoadError, JobLoader, LoadedJob},
+    question::{ModelQuestion, ask, clear_terms, damage_or_none, objections},
     scheduler::run,
-    work::{CORRECTION_SUFFIX, FEEDBACK_SUFFIX, SAMPLE_SUFFIX, Subject},
+    work::{CORRECTION_SUFFIX, FEEDBACK_SUFFIX, JobMaterial, SAMPLE_SUFFIX},
 };
 pub use self::{
     question::objection,
-    work::{Plan, Work},
+    work::{InductionPlan, Work},
 };
 use crate::{
     api::{Ask, TimeMs},
@@ -207,11 +207,11 @@ impl Induction {
     }
 
     /// The model that judges incoming lessons, if there is one.
-    pub(crate) fn screening_plan(&self) -> Option<Plan> {
+    pub(crate) fn screening_plan(&self) -> Option<InductionPlan> {
         if self.tuning.screen == Some(false) {
             return None;
         }
-        Plan::of(&self.configured).ok()
+        InductionPlan::of(&self.configured).ok()
     }
 
     /// Why incoming lessons wait for the model's verdict, if they do.

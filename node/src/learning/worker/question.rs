@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// What a mode supplies for one exchange with the model.
-pub(crate) trait Question: Send + Sync {
+pub(crate) trait ModelQuestion: Send + Sync {
     /// The usable parts of an answer, and what is wrong with the others.
     type Checked: Send + Sync;
     const MAX_OBJECTIONS: usize = 1;
@@ -45,19 +45,19 @@ pub(crate) trait Question: Send + Sync {
 pub(crate) trait Respondent: Sync {
     fn send(
         &self,
-        question: &mut impl Question,
+        question: &mut impl ModelQuestion,
         replies: &[Reply<'_>],
     ) -> impl Future<Output = Result<String, ModelError>> + Send;
 }
 
 impl Respondent for ModelCalls<'_> {
-    async fn send(&self, question: &mut impl Question, replies: &[Reply<'_>]) -> Result<String, ModelError> {
+    async fn send(&self, question: &mut impl ModelQuestion, replies: &[Reply<'_>]) -> Result<String, ModelError> {
         self.ask_fitted(|budget| question.render(budget), replies).await
     }
 }
 
 /// Returns the best of the model's answers. It may still be unusable.
-pub(crate) async fn ask<Q: Question>(model: &impl Respondent, question: &mut Q) -> Result<Q::Checked, ModelError> {
+pub(crate) async fn ask<Q: ModelQuestion>(model: &impl Respondent, question: &mut Q) -> Result<Q::Checked, ModelError> {
     let mut answer = model.send(question, &[]).await?;
     let mut checked = question.check(&answer);
     question.examine(&mut checked).await;

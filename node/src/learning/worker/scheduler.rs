@@ -19,7 +19,7 @@ use tokio_util::sync::CancellationToken;
 use super::{
     Backoff, BackoffKey, Induction,
     calls::{ModelCalls, ModelError},
-    job::{Completion, JobLoader, LoadError, LoadedJob},
+    job::{Completion, JobLoadError, JobLoader, LoadedJob},
     model::Model,
     slots::Slots,
     work::Work,
@@ -319,8 +319,8 @@ impl<L: JobLoader> Scheduler<L> {
         };
         let mut loaded = match self.loader.load(job, &work).await {
             Ok(loaded) => loaded,
-            Err(LoadError::RunsUnavailable(error)) => return self.await_remote_runs(id, error),
-            Err(LoadError::Failed(reason)) => return JobResult::Failed(reason),
+            Err(JobLoadError::RunsUnavailable(error)) => return self.await_remote_runs(id, error),
+            Err(JobLoadError::Failed(reason)) => return JobResult::Failed(reason),
         };
         self.induction.state().backoffs.remove(&BackoffKey::Job(id));
         if !loaded.has_question() {

@@ -101,14 +101,14 @@ mod tests {
     use crate::{
         api::Ask,
         config::induction::InductionOptions,
-        learning::worker::{Plan, Subject},
+        learning::worker::{InductionPlan, JobMaterial},
     };
 
     fn reflection_job(id: &str) -> Vec<u8> {
         let options = InductionOptions { model: Some("writer".into()), ..InductionOptions::default() };
-        let plan = Plan::of(&options.with_provider("openai").unwrap()).unwrap();
+        let plan = InductionPlan::of(&options.with_provider("openai").unwrap()).unwrap();
         let work = plan.work(BankId([1; 32]), Ask::Lessons, Vec::new());
-        Work { is_outside_production: id.starts_with("staging"), ..work }.to_bytes_about(&Subject::Input(id.into()))
+        Work { is_outside_production: id.starts_with("staging"), ..work }.to_bytes_about(&JobMaterial::Input(id.into()))
     }
 
     #[test]

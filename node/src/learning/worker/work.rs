@@ -24,7 +24,7 @@ pub(crate) const SAMPLE_SUFFIX: &str = "-sample";
 
 /// What a job reads in place of finished runs.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Subject {
+pub(crate) enum JobMaterial {
     /// The id of a reflection's input.
     Input(String),
     /// Only queues that an earlier release wrote contain these.
@@ -33,7 +33,7 @@ pub(crate) enum Subject {
     Replies(String),
 }
 
-impl Subject {
+impl JobMaterial {
     /// Equal for the inputs of one project, and for all batches of replies.
     pub fn project(&self) -> &str {
         match self {
@@ -88,24 +88,24 @@ impl Work {
     }
 
     /// The bytes of a job that reflects on `subject` instead of runs.
-    pub(crate) fn to_bytes_about(&self, subject: &Subject) -> Vec<u8> {
+    pub(crate) fn to_bytes_about(&self, subject: &JobMaterial) -> Vec<u8> {
         let name = match subject {
-            Subject::Input(id) => format!("{INPUT_PREFIX}{id}"),
-            Subject::Episode(id) => id.clone(),
-            Subject::Replies(batch) => format!("{REPLIES_PREFIX}{batch}"),
+            JobMaterial::Input(id) => format!("{INPUT_PREFIX}{id}"),
+            JobMaterial::Episode(id) => id.clone(),
+            JobMaterial::Replies(batch) => format!("{REPLIES_PREFIX}{batch}"),
         };
         self.marked(canonical::encode(&(self, self.import, name)))
     }
 
     /// What a job reflects on. `None` for a job about runs.
-    pub(crate) fn subject(bytes: &[u8]) -> Option<Subject> {
+    pub(crate) fn subject(bytes: &[u8]) -> Option<JobMaterial> {
         let (_, name) = Self::with_subject(bytes)?;
         if let Some(batch) = name.strip_prefix(REPLIES_PREFIX) {
-            return Some(Subject::Replies(batch.into()));
+            return Some(JobMaterial::Replies(batch.into()));
         }
         Some(match name.strip_prefix(INPUT_PREFIX) {
-            Some(id) => Subject::Input(id.into()),
-            None => Subject::Episode(name),
+            Some(id) => JobMaterial::Input(id.into()),
+            None => JobMaterial::Episode(name),
         })
     }
 
@@ -153,7 +153,7 @@ impl Work {
 
 /// How runs are to be given to a model.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Plan {
+pub struct InductionPlan {
     /// The model to ask.
     pub target: Target,
     /// Whether runs without a label are judged.
@@ -166,7 +166,7 @@ pub struct Plan {
     pub import: Option<u64>,
 }
 
-impl Plan {
+impl InductionPlan {
     /// The plan for these options, with defaults for those that are unset.
     ///
     /// # Errors
@@ -198,7 +198,7 @@ impl Plan {
     }
 }
 
-impl From<&Work> for Plan {
+impl From<&Work> for InductionPlan {
     fn from(work: &Work) -> Self {
         Self {
             target: work.target.clone(),

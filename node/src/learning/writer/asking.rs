@@ -23,9 +23,9 @@ use crate::{
     api::TimeMs,
     banks::blocking::BlockingPool,
     learning::{
-        ingest::Damage,
+        ingest::RedactionLoss,
         render::PromptBudget,
-        worker::{self, ModelCalls, ModelError, Question},
+        worker::{self, ModelCalls, ModelError, ModelQuestion},
     },
     privacy::sanitize::WordJudgement,
 };
@@ -96,7 +96,7 @@ fn with_host_probes(operations: &[Operation]) -> Vec<Operation> {
     all
 }
 
-impl Question for ReflectionQuestion<'_> {
+impl ModelQuestion for ReflectionQuestion<'_> {
     type Checked = Checked;
     /// The second is only about the doubtful words that the answer to the first has brought.
     const MAX_OBJECTIONS: usize = 2;
@@ -243,7 +243,7 @@ impl ReflectionQuestion<'_> {
     }
 
     /// What redaction would take from each lesson.
-    async fn damages(&self, operations: &[Operation]) -> Vec<Damage> {
+    async fn damages(&self, operations: &[Operation]) -> Vec<RedactionLoss> {
         let input = self.shown.input.clone();
         let operations = operations.to_vec();
         let find = move |committer: &Committer| {

@@ -16,7 +16,7 @@ use crate::{
         run_log::{
             case::StepsLocation,
             grade::{CaseGrade, Correction, CorrectionText},
-            source::{Inquiry, Source},
+            source::{CaseSource, Inquiry},
         },
     },
     privacy::{
@@ -69,11 +69,11 @@ impl CapturedRun {
         let digest = digest_hex(&run_digest);
         // A reflection is as strict in any bank as in a fleet's.
         let policy = RunPolicy::of(run, BankUse::Fleet);
-        let source = Source {
+        let source = CaseSource {
             session: session_id(run).unwrap_or(&digest).to_owned(),
             run: Some(run_in_bank(&bank, &run_digest)),
             work: work_tags(&run.tags).cloned().collect(),
-            ..Source::new(imported_conversation(run, &digest), run.agent.clone(), bank, policy, ended_ms)
+            ..CaseSource::new(imported_conversation(run, &digest), run.agent.clone(), bank, policy, ended_ms)
         };
         // A session's subagents have its id, and so have the pieces of an overlong one. Their first steps differ.
         let identity = match (session_id(run), run.steps.first()) {
@@ -95,7 +95,7 @@ impl CapturedRun {
     pub fn of_row(name: String, bank: BankId, projects: Vec<String>, row: &Run, now_ms: u64) -> Self {
         // A row may be about a customer, like a gateway's request.
         let policy = RunPolicy::of_conversation(projects, false, true);
-        let source = Source::new(name.clone(), GATEWAY_AGENT.into(), bank, policy, now_ms);
+        let source = CaseSource::new(name.clone(), GATEWAY_AGENT.into(), bank, policy, now_ms);
         let input = JobInput::new(source, Outcome::from(row.outcome.status).into(), transcript_of(row));
         Self { identity: name, task_key: None, steps: row.steps.len(), input, setup: RunSetup::default() }
     }
@@ -114,15 +114,15 @@ impl CapturedRun {
     }
 
     /// Stands in for the run of a job that is about some lessons. It has the project and the agent of `like`.
-    pub(super) fn of_inquiry(like: &Source, inquiry: Inquiry, now_ms: u64) -> Self {
+    pub(super) fn of_inquiry(like: &CaseSource, inquiry: Inquiry, now_ms: u64) -> Self {
         let identity = format!("inquiry at {now_ms} about {} {:?}", like.agent, like.work);
         let policy = RunPolicy::of_conversation(like.projects.clone(), false, true);
-        let source = Source {
+        let source = CaseSource {
             work: like.work.clone(),
             track: like.track.clone(),
             inquiry: Some(inquiry),
             drops_personal: true,
-            ..Source::new(identity.clone(), like.agent.clone(), like.bank, policy, now_ms)
+            ..CaseSource::new(identity.clone(), like.agent.clone(), like.bank, policy, now_ms)
         };
         let input = JobInput::new(source, CaseGrade::default(), Transcript::default());
         Self { identity, task_key: None, steps: 0, input, setup: RunSetup::default() }

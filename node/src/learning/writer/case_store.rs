@@ -17,7 +17,7 @@ use crate::{
         run_log::{
             RunLog,
             case::{CaseSteps, Excerpt, KeptCase, StepsLocation, StoredCase},
-            source::Source,
+            source::CaseSource,
         },
     },
 };
@@ -76,7 +76,7 @@ impl CaseStore {
         Ok(Some(JobInput { location: Some(excerpt.location), has_short_outputs: excerpt.has_short_outputs, ..input }))
     }
 
-    fn whole_transcript(&self, source: &Source, location: &StepsLocation) -> ApiResult<Option<Transcript>> {
+    fn whole_transcript(&self, source: &CaseSource, location: &StepsLocation) -> ApiResult<Option<Transcript>> {
         if let StepsLocation::Log(position) = location {
             return Ok(self.log.transcript_at(&source.conversation, position)?);
         }

@@ -36,7 +36,7 @@ use crate::{
     banks::archive::run_in_bank,
     learning::{
         ingest::{Ingest, OmissionReason, RETIRED, Reflected, Relation, SourceId, WaitingLesson},
-        run_log::source::Source,
+        run_log::source::CaseSource,
         teaching::{ProjectLesson, Replaced, Teacher},
     },
     privacy::{personal, sanitize::RunMemo},
@@ -79,7 +79,7 @@ pub(super) trait Commits: Sync {
     }
 
     /// Whether a note repeats what a person has removed.
-    fn repeats_removed(&self, _known: &KnownLessons, _source: &Source, _note: &Note) -> bool {
+    fn repeats_removed(&self, _known: &KnownLessons, _source: &CaseSource, _note: &Note) -> bool {
         false
     }
 
@@ -189,11 +189,11 @@ impl Committer {
         Ok(applied)
     }
 
-    pub(super) fn leave_out(&self, source: &Source, reason: OmissionReason, text: &str) -> ApiResult<()> {
+    pub(super) fn leave_out(&self, source: &CaseSource, reason: OmissionReason, text: &str) -> ApiResult<()> {
         Ok(self.ingest.left_out().record(&source.bank, source.id(), reason, text)?)
     }
 
-    fn report(&self, source: &Source, mut verdicts: BTreeMap<LessonId, ReportVerdict>) -> ApiResult<()> {
+    fn report(&self, source: &CaseSource, mut verdicts: BTreeMap<LessonId, ReportVerdict>) -> ApiResult<()> {
         verdicts.retain(|id, _| self.known.awaits_report(source, id));
         self.teacher.report(&source.bank, &verdicts)?;
         let keys = verdicts.keys().map(|id| ledger::reported(&source.bank, &source.session, id));
@@ -338,7 +338,7 @@ impl Committer {
         input.runs().into_iter().map(with_ids).collect()
     }
 
-    pub(super) fn record(&self, source: &Source, entries: Vec<(ledger::Key, u64)>) -> ApiResult<()> {
+    pub(super) fn record(&self, source: &CaseSource, entries: Vec<(ledger::Key, u64)>) -> ApiResult<()> {
         let _updating = self.queue.updating.lock();
         let mut ledger = Ledger::new(self.ingest.store());
         entries.iter().for_each(|(key, value)| ledger.set(key, *value));
@@ -346,6 +346,6 @@ impl Committer {
     }
 }
 
-fn counted(source: &Source, lesson: &LessonId) -> ledger::Key {
+fn counted(source: &CaseSource, lesson: &LessonId) -> ledger::Key {
     ledger::counted(&source.bank, &source.session, lesson)
 }

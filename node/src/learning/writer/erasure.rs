@@ -9,7 +9,7 @@ use super::{LessonWriter, case::CapturedRun, complaints::Batch, evidence::Eviden
 use crate::{
     api::ApiResult,
     learning::ingest::{Reflected, SourceId},
-    precedents::{CaseId, Origin},
+    precedents::{CaseId, CaseOrigin},
     stats::ended_runs::EndedKind,
 };
 
@@ -26,7 +26,7 @@ impl LessonWriter {
         }
         self.erase_evidence(|run| run.import_stamp_ms == Some(stamp_ms))?;
         let precedents = &self.ingest.library().precedents;
-        precedents.erase(&precedents.select(|case| case.origin == Origin::Import { stamp_ms }))?;
+        precedents.erase(&precedents.select(|case| case.origin == CaseOrigin::Import { stamp_ms }))?;
         self.intake.evidence.lock().imported.remove_damaged(|of_file| of_file == stamp_ms)?;
         let updating = self.queue.updating.lock();
         self.intake.corrections.forget_import(stamp_ms)?;

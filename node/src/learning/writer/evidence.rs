@@ -51,7 +51,7 @@ use crate::{
     config::private_files as files,
     learning::{
         ingest::{Ingest, SourceId},
-        run_log::{case::KeptCase, is_conversation, source::Source},
+        run_log::{case::KeptCase, is_conversation, source::CaseSource},
         worker::Induction,
     },
 };
@@ -130,7 +130,7 @@ impl Evidence {
         self.expire(|it| replaced.contains(&(it.id, it.graded_ms)))
     }
 
-    fn load(&self, log: String) -> ApiResult<Vec<(Source, EvidenceEntry)>> {
+    fn load(&self, log: String) -> ApiResult<Vec<(CaseSource, EvidenceEntry)>> {
         // A user's conversation is never kept, and may be long.
         if is_conversation(&log) && self.cases.log.head(&log)?.is_some_and(|head| !head.origin.unattended) {
             return Ok(Vec::new());
@@ -176,7 +176,7 @@ impl Evidence {
     }
 
     /// Each agent that the configured model has any of these runs of.
-    pub fn agents_with(&self, runs: &[SourceId]) -> Vec<Source> {
+    pub fn agents_with(&self, runs: &[SourceId]) -> Vec<CaseSource> {
         let runs = BTreeSet::from_iter(runs);
         let live = self.agents.iter().filter(|agent| agent.runs.iter().any(|it| runs.contains(&it.id)));
         let mut agents = Vec::from_iter(live.map(|agent| agent.source.clone()));
@@ -420,7 +420,7 @@ impl Evidence {
         self.agents.iter_mut().flat_map(|agent| agent.runs.extract_if(.., |it| is_wanted(it))).collect()
     }
 
-    fn agent_of(&self, source: &Source) -> Option<&Agent> {
+    fn agent_of(&self, source: &CaseSource) -> Option<&Agent> {
         let id = source.id();
         let owner = self
             .agents
@@ -429,7 +429,7 @@ impl Evidence {
         owner.or_else(|| self.agents.iter().find(|agent| agent.has_done(source)))
     }
 
-    fn agent_mut(&mut self, source: &Source) -> &mut Agent {
+    fn agent_mut(&mut self, source: &CaseSource) -> &mut Agent {
         let position = self.agents.iter().position(|agent| agent.has_done(source)).unwrap_or_else(|| {
             self.agents.push(Agent::new(source));
             self.agents.len() - 1

@@ -19,7 +19,7 @@ use crate::{
             feedback::RunFeedback,
             grade::{CaseGrade, Complaint},
         },
-        worker::Plan,
+        worker::InductionPlan,
     },
 };
 
@@ -58,7 +58,12 @@ impl LessonWriter {
     /// A repeated complaint changes nothing, and neither does one about a run that has been erased.
     ///
     /// `run` is the whole case as [`super::Intake::take`] has got it. The caller holds none of the writer's locks.
-    pub fn add_complaints(&self, model: &Plan, mut run: CapturedRun, complaints: &[Complaint]) -> ApiResult<Taken> {
+    pub fn add_complaints(
+        &self,
+        model: &InductionPlan,
+        mut run: CapturedRun,
+        complaints: &[Complaint],
+    ) -> ApiResult<Taken> {
         let _not_erasing = self.erasing.read();
         if !self.still_has(&run)? {
             return Ok(Taken::default());

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use folklore_protocol::LessonId;
 
 use crate::{
-    learning::{questions::Question, source_id::SourceId},
+    learning::{questions::KeptQuestion, source_id::SourceId},
     mistakes::KnownMistake,
 };
 
@@ -17,7 +17,7 @@ pub(crate) struct FeedbackContext {
     /// The agent's changes that wait for the answer to a question.
     pub held: Vec<HeldText>,
     /// The open and the answered questions about the agent's runs.
-    pub questions: Vec<Question>,
+    pub questions: Vec<KeptQuestion>,
     /// The lessons that each run with feedback was given.
     pub given: BTreeMap<SourceId, BTreeSet<LessonId>>,
 }

@@ -7,7 +7,7 @@ use folklore_store::storage::jobs::JobId;
 use super::{LessonWriter, evidence::EvidenceEntry, input::JobInput, reflection::Answered};
 use crate::{
     api::ApiResult,
-    learning::{ingest::SourceId, run_log::source::Inquiry, worker::Subject},
+    learning::{ingest::SourceId, run_log::source::Inquiry, worker::JobMaterial},
 };
 
 /// A file with the rows of a table.
@@ -25,10 +25,10 @@ impl LessonWriter {
     pub(super) fn rest_of_history(
         &self,
         job: &JobId,
-        subject: &Subject,
+        subject: &JobMaterial,
         answer: Option<&Answered>,
     ) -> Option<JobInput> {
-        let Subject::Input(id) = subject else { return None };
+        let JobMaterial::Input(id) = subject else { return None };
         if answer.is_some_and(|it| !it.shown.input.source.is_history()) {
             return None;
         }

@@ -14,7 +14,7 @@ use crate::{
         run_log::{
             case::StepsLocation,
             grade::{CaseGrade, Correction},
-            source::Source,
+            source::CaseSource,
         },
         source_id::SourceId,
     },
@@ -24,7 +24,7 @@ use crate::{
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(from = "StoredInput", into = "StoredInput")]
 pub(crate) struct JobInput {
-    pub source: Source,
+    pub source: CaseSource,
     pub grade: CaseGrade,
     pub transcript: Transcript,
     /// Where its run has the steps of `transcript`. `None` if they are not that run's as they stand.
@@ -36,7 +36,7 @@ pub(crate) struct JobInput {
 }
 
 impl JobInput {
-    pub fn new(source: Source, grade: CaseGrade, transcript: Transcript) -> Self {
+    pub fn new(source: CaseSource, grade: CaseGrade, transcript: Transcript) -> Self {
         Self { source, grade, transcript, location: None, has_short_outputs: false, job: JobContext::default() }
     }
 
@@ -165,7 +165,7 @@ struct StoredInput {
 #[derive(Serialize, Deserialize)]
 struct StoredSource {
     #[serde(flatten)]
-    source: Source,
+    source: CaseSource,
     #[serde(flatten)]
     grade: CaseGrade,
     /// Release 0.1.4 queued a comparison with copies of its attempts.

@@ -38,8 +38,8 @@ use crate::{
     learning::{
         ingest::{Ingest, Reflected, SourceId},
         job_plan::{JobPlan, ReflectionKind},
-        run_log::source::Source,
-        worker::Plan,
+        run_log::source::CaseSource,
+        worker::InductionPlan,
     },
     mistakes::Mistakes,
     recall::results::TrialRun,
@@ -55,7 +55,7 @@ pub(crate) struct Intake {
     pub(super) replies: WaitingReplies,
     pub corrections: KeptCorrections,
     /// The configured model.
-    pub(super) author: Option<Plan>,
+    pub(super) author: Option<InductionPlan>,
 }
 
 /// What became of a case.
@@ -94,7 +94,7 @@ impl Intake {
     }
 
     /// Durably queues what is new and not trivial in each conversation. Returns the number of jobs.
-    pub fn queue_routine(&self, plan: &Plan, bank: BankId, conversations: Vec<CapturedRun>) -> ApiResult<u64> {
+    pub fn queue_routine(&self, plan: &InductionPlan, bank: BankId, conversations: Vec<CapturedRun>) -> ApiResult<u64> {
         let _updating = self.queue.updating.lock();
         let mut ledger = Ledger::new(self.ingest.store());
         let mut jobs = Vec::new();
@@ -129,7 +129,7 @@ impl Intake {
     }
 
     /// The inputs that [`Self::queue_routine`] would queue.
-    pub fn pending(&self, plan: &Plan, conversation: &CapturedRun) -> Vec<JobInput> {
+    pub fn pending(&self, plan: &InductionPlan, conversation: &CapturedRun) -> Vec<JobInput> {
         new_parts(&Ledger::new(self.ingest.store()), plan, conversation)
     }
 
@@ -137,7 +137,7 @@ impl Intake {
     fn keep(
         &self,
         evidence: &mut Evidence,
-        plan: &Plan,
+        plan: &InductionPlan,
         run: &mut CapturedRun,
         mut urgency: Urgency,
         ledger: &mut Ledger<'_>,
@@ -156,12 +156,12 @@ impl Intake {
         evidence.add(run, prompt, urgency, &|run, before| mode.hold_ms(run, before), ledger)
     }
 
-    fn mode_of(&self, source: &Source) -> &'static dyn RunSelection {
+    fn mode_of(&self, source: &CaseSource) -> &'static dyn RunSelection {
         modes::of_run(&self.queue.induction, source).runs
     }
 
     /// The name of a plan's model, unless it is the configured one.
-    fn other_model(&self, plan: &Plan) -> Option<String> {
+    fn other_model(&self, plan: &InductionPlan) -> Option<String> {
         let is_configured = self.author.as_ref().is_some_and(|author| author.target == plan.target);
         (!is_configured).then(|| format!("{} {}", plan.target.url, plan.target.name()))
     }
@@ -222,7 +222,7 @@ impl Intake {
 }
 
 /// A trivial remainder stays uncovered, and is part of the input if the conversation goes on.
-fn new_parts(ledger: &Ledger<'_>, plan: &Plan, conversation: &CapturedRun) -> Vec<JobInput> {
+fn new_parts(ledger: &Ledger<'_>, plan: &InductionPlan, conversation: &CapturedRun) -> Vec<JobInput> {
     let input = &conversation.input;
     let source = &input.source;
     if let Some(correction) = &input.grade.correction {

@@ -6,7 +6,7 @@ use folklore_store::run::Step;
 
 use super::input::JobInput;
 use crate::{
-    learning::{obstacle::has_obstacle, render::Transcript, run_log::source::Source},
+    learning::{obstacle::has_obstacle, render::Transcript, run_log::source::CaseSource},
     privacy::run_policy::RunKind,
 };
 
@@ -25,7 +25,7 @@ pub(crate) fn is_trivial(transcript: &Transcript, is_unattended: bool) -> bool {
 }
 
 /// Whether a planned reflection is worth its call, given the steps that no earlier one has read.
-pub(super) fn is_worth_reflection(source: &Source, unread: &Transcript) -> bool {
+pub(super) fn is_worth_reflection(source: &CaseSource, unread: &Transcript) -> bool {
     // Behind the gateway, a tool's result may have lost its error flag.
     !is_trivial(unread, source.is_unattended)
         || (RunKind::of_agent(&source.agent) == RunKind::Gateway && unread.may_have_unmarked_failure())

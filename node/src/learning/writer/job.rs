@@ -26,13 +26,13 @@ use crate::{
     banks::blocking::BlockingPool,
     config::private_files as files,
     learning::{
-        episodes::{Episode, State},
+        episodes::{Episode, EpisodeState},
         render::{PromptBudget, Transcript},
         run_log::{
             grade::CaseGrade,
-            source::{Inquiry, Source},
+            source::{CaseSource, Inquiry},
         },
-        worker::{Completion, LoadedJob, ModelCalls, ModelError, Subject, Work},
+        worker::{Completion, JobMaterial, LoadedJob, ModelCalls, ModelError, Work},
     },
     privacy::{
         run_policy::RunPolicy,
@@ -45,7 +45,7 @@ use crate::{
 struct ReflectionJob {
     lesson_writer: LessonWriter,
     pool: BlockingPool,
-    subject: Subject,
+    subject: JobMaterial,
     work: Work,
     /// `None` if the job has become pointless.
     question: Option<(Reflection, Arc<Committer>)>,
@@ -92,7 +92,7 @@ impl LoadedJob for ReflectionJob {
                 Some((answer, committer, followed)) => lesson_writer.apply(answer, committer, followed)?,
                 None => Vec::new(),
             };
-            if let Subject::Episode(id) = subject
+            if let JobMaterial::Episode(id) = subject
                 && let Some(episode) = lesson_writer.open_episode(id)?
             {
                 lesson_writer.episodes.close(episode, written.first().copied())?;
@@ -129,19 +129,19 @@ impl LoadedJob for ReflectionJob {
 
 impl LessonWriter {
     /// How long a job should still wait, so that a burst of runs shares its call.
-    pub(super) fn delay(&self, subject: &Subject) -> ApiResult<Duration> {
-        let Subject::Input(id) = subject else { return Ok(Duration::ZERO) };
+    pub(super) fn delay(&self, subject: &JobMaterial) -> ApiResult<Duration> {
+        let JobMaterial::Input(id) = subject else { return Ok(Duration::ZERO) };
         let input = self.queue.read(id)?;
         Ok(self.mode_of(&input).runs.delay(&self.intake.evidence.lock(), &input))
     }
 
-    pub(super) fn load(&self, subject: Subject, work: Work, pool: BlockingPool) -> ApiResult<Box<dyn LoadedJob>> {
+    pub(super) fn load(&self, subject: JobMaterial, work: Work, pool: BlockingPool) -> ApiResult<Box<dyn LoadedJob>> {
         let erasing = self.erasing.read();
         let loaded_at = Instant::now();
         let mut input = match &subject {
-            Subject::Input(id) => Some(self.queue.read(id)?),
-            Subject::Episode(id) => self.open_episode(id)?.map(input_of_episode),
-            Subject::Replies(_) => None,
+            JobMaterial::Input(id) => Some(self.queue.read(id)?),
+            JobMaterial::Episode(id) => self.open_episode(id)?.map(input_of_episode),
+            JobMaterial::Replies(_) => None,
         };
         if let Some(read) = &input
             && self.has_undone_grade(read)?
@@ -258,7 +258,7 @@ impl LessonWriter {
     pub(super) fn finish_job(
         &self,
         job: &JobId,
-        subject: &Subject,
+        subject: &JobMaterial,
         bank: BankId,
         rest: Option<JobInput>,
         apply: impl FnOnce() -> ApiResult<()>,
@@ -278,7 +278,7 @@ impl LessonWriter {
             }
             committed => committed?,
         }
-        if let Subject::Input(id) = subject {
+        if let JobMaterial::Input(id) = subject {
             if let Some(rest) = rest {
                 files::replace_json(&self.queue.path(id), &rest)?;
                 return Ok(Completion::Requeue);
@@ -305,7 +305,7 @@ impl LessonWriter {
     fn open_episode(&self, id: &str) -> ApiResult<Option<Episode>> {
         match self.episodes.find(id) {
             Err(error) if error.code == ErrorCode::NotFound => Ok(None),
-            found => Ok(Some(found?).filter(|episode| episode.state == State::Open)),
+            found => Ok(Some(found?).filter(|episode| episode.state == EpisodeState::Open)),
         }
     }
 }
@@ -314,11 +314,11 @@ impl LessonWriter {
 fn input_of_episode(episode: Episode) -> JobInput {
     let has_caller = RunPolicy::caller(false, &episode.agent, &episode.steps) != Caller::Team;
     let policy = RunPolicy::of_conversation(episode.projects, false, has_caller);
-    let source = Source {
+    let source = CaseSource {
         // An episode does not say who its user was.
         is_unattended: true,
         drops_personal: true,
-        ..Source::new(episode.conversation, episode.agent, episode.bank, policy, episode.at_ms)
+        ..CaseSource::new(episode.conversation, episode.agent, episode.bank, policy, episode.at_ms)
     };
     JobInput::new(source, CaseGrade::default(), Transcript { steps: episode.steps, ..Transcript::default() })
 }

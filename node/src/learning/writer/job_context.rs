@@ -27,7 +27,7 @@ pub(crate) struct JobContext {
     /// Its lessons are for any task, so they name none.
     pub omits_task: bool,
     /// Where the job's own run stands among them.
-    pub place: Place,
+    pub place: RunPosition,
     /// Many grades have come since the last call, so it reads several windows, and its answer may be longer.
     pub is_rare: bool,
     /// Whether each of the agent's latest graded runs has passed, the latest first. The window is no fair sample.
@@ -77,16 +77,16 @@ pub(crate) struct ShownRun {
     pub import_stamp_ms: Option<u64>,
     #[serde(skip)]
     pub hidden_hosts: Vec<Host>,
-    /// See [`Source::given`](super::Source::given).
+    /// See [`Source::given`](super::CaseSource::given).
     #[serde(skip)]
     pub given: Vec<LessonId>,
     #[serde(skip)]
-    pub place: Place,
+    pub place: RunPosition,
 }
 
 /// Where a run stands among the others in a prompt.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Place {
+pub(crate) struct RunPosition {
     /// Counts from 1, in the order of the grades.
     pub number: usize,
     /// The number of the first attempt at its task, if there are several.

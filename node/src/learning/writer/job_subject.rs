@@ -7,7 +7,7 @@ use crate::{
     api::JobSubject,
     learning::{
         run_log::source::Inquiry,
-        worker::{Subject, Work},
+        worker::{JobMaterial, Work},
     },
 };
 
@@ -15,9 +15,9 @@ impl LessonWriter {
     /// `None` for a job that has none, or whose input is lost.
     pub fn subject_of(&self, job: &Job) -> Option<JobSubject> {
         let id = match Work::subject(&job.work)? {
-            Subject::Input(id) => id,
-            Subject::Episode(_) => return None,
-            Subject::Replies(batch) => {
+            JobMaterial::Input(id) => id,
+            JobMaterial::Episode(_) => return None,
+            JobMaterial::Replies(batch) => {
                 return Some(JobSubject { description: Batch::decode(&batch).ok()?.describe(), run: None });
             }
         };

@@ -24,7 +24,7 @@ use crate::{
     banks::{engine::local_bank, shards::Shards},
     learning::{
         ingest::Ingest,
-        run_log::source::{Inquiry, Source},
+        run_log::source::{CaseSource, Inquiry},
         teaching::Teacher,
     },
     privacy::readers::{self, Readers},
@@ -73,7 +73,7 @@ pub(super) trait LessonSelection: Sync {
 impl KnownLessons {
     /// The lessons that `mode` chooses. Asks the holders if the bank is query-only. Blocks.
     pub fn with_holders(&self, mode: &dyn LessonSelection, input: &JobInput) -> Vec<KnownLesson> {
-        let Source { bank, projects, .. } = &input.source;
+        let CaseSource { bank, projects, .. } = &input.source;
         let texts = self.queries_for_holders(input);
         let gathered = self.ingest.library().ask_for_closest(bank, projects.first(), &texts, NEAREST_PER_QUERY);
         if let Some(note) = gathered.note() {
@@ -194,23 +194,23 @@ impl KnownLessons {
         }
     }
 
-    fn may_show(&self, source: &Source, candidate: &Candidate) -> bool {
+    fn may_show(&self, source: &CaseSource, candidate: &Candidate) -> bool {
         self.ingest.is_same_bank(&source.bank, &candidate.bank) && self.may_show_lesson(source, &candidate.lesson)
     }
 
     /// The local bank also has personal notes and the lessons of other projects and forks. A model could repeat them in
     /// a lesson that the project's team gets later.
-    fn may_show_lesson(&self, source: &Source, lesson: &Lesson) -> bool {
+    fn may_show_lesson(&self, source: &CaseSource, lesson: &Lesson) -> bool {
         let is_local =
             self.ingest.store().banks().iter().any(|bank| bank.id == source.bank && local_bank::is_local(bank));
-        let origin = readers::Source::of_stored(lesson, &Readers::ThisNode);
+        let origin = readers::LessonSource::of_stored(lesson, &Readers::ThisNode);
         let is_projects = Readers::Team(vec![source.projects.clone()]).admit(&origin).is_ok();
         source.sees_environment(&lesson.tags) && (is_projects || source.is_private || !is_local)
     }
 
     /// The best match of each query, then the second best of each, and so on.
     fn nearest(&self, input: &JobInput, remote: &RemoteHits) -> Vec<Candidate> {
-        let Source { bank, projects, .. } = &input.source;
+        let CaseSource { bank, projects, .. } = &input.source;
         let mut ranked = Vec::new();
         let selector = self.teacher.selector_among(bank, projects, remote);
         for query in queries(input) {
@@ -221,11 +221,11 @@ impl KnownLessons {
         ranked.into_iter().map(|(_, candidate)| candidate).collect()
     }
 
-    fn given(&self, source: &Source) -> Vec<Candidate> {
+    fn given(&self, source: &CaseSource) -> Vec<Candidate> {
         self.among(source, source.unreported.iter().copied().filter(|id| self.awaits_report(source, id)))
     }
 
-    fn among(&self, source: &Source, ids: impl Iterator<Item = LessonId>) -> Vec<Candidate> {
+    fn among(&self, source: &CaseSource, ids: impl Iterator<Item = LessonId>) -> Vec<Candidate> {
         let audience =
             Audience { projects: source.projects.clone(), ..Audience::new(Some(source.bank), OtherBanks::None) };
         let selection = self.teacher.selector(audience).among(ids);
@@ -233,7 +233,7 @@ impl KnownLessons {
     }
 
     /// An inquiry has nothing but results to go on. Any other reflection must know only of bad ones.
-    fn record_to_show(&self, source: &Source, candidate: &Candidate) -> Option<String> {
+    fn record_to_show(&self, source: &CaseSource, candidate: &Candidate) -> Option<String> {
         let Candidate { lesson, bank, standing } = candidate;
         let library = self.ingest.library();
         let record = library.record_for_agents(bank, lesson, standing)?;
@@ -242,13 +242,13 @@ impl KnownLessons {
     }
 
     /// A conversation reports on a lesson once, even if it is reflected on in parts.
-    pub(super) fn awaits_report(&self, source: &Source, id: &LessonId) -> bool {
+    pub(super) fn awaits_report(&self, source: &CaseSource, id: &LessonId) -> bool {
         source.unreported.contains(id)
             && self.ingest.library().takes_reports(&source.bank)
             && Ledger::new(self.ingest.store()).get(&ledger::reported(&source.bank, &source.session, id)) == 0
     }
 
-    fn most_confirmed(&self, source: &Source, remote: &RemoteHits) -> Vec<Candidate> {
+    fn most_confirmed(&self, source: &CaseSource, remote: &RemoteHits) -> Vec<Candidate> {
         let projects = source.projects.clone();
         let audience = Audience { projects, ..Audience::new(Some(source.bank), OtherBanks::None) };
         let eligibility = self.teacher.eligibility(audience).with_remote(remote.clone());

@@ -14,7 +14,7 @@ use crate::{
     banks::{blocking::BlockingPool, remote_runs::RemoteRuns, service::Banks},
     learning::{
         ingest::upload,
-        worker::{JobLoader, LoadError, LoadedJob, Plan, Subject, Work},
+        worker::{InductionPlan, JobLoadError, JobLoader, JobMaterial, LoadedJob, Work},
     },
 };
 
@@ -41,7 +41,7 @@ impl Loader {
 }
 
 impl JobLoader for Loader {
-    async fn load(&self, job: &Job, work: &Work) -> Result<Box<dyn LoadedJob>, LoadError> {
+    async fn load(&self, job: &Job, work: &Work) -> Result<Box<dyn LoadedJob>, JobLoadError> {
         let work = work.clone();
         // The policy may have changed while the job waited. A verdict is local and needs no write access.
         if work.ask != Ask::Judge {
@@ -49,10 +49,10 @@ impl JobLoader for Loader {
             self.pool.run(&self.lesson_writer, move |it| Ok(it.ingest.check_may_write(&bank)?)).await?;
         }
         let Some(subject) = Work::subject(&job.work) else { return self.inductions.load(job.id(), work).await };
-        if let Subject::Replies(batch) = &subject {
+        if let JobMaterial::Replies(batch) = &subject {
             let batch = Batch::decode(batch)?;
             let conversations = self.conversations.clone();
-            let plan = Plan::from(&work);
+            let plan = InductionPlan::from(&work);
             let load = move |it: &LessonWriter| ComplaintsJob::load(it.clone(), conversations, plan, batch);
             let loaded: Box<dyn LoadedJob> = Box::new(self.pool.run(&self.lesson_writer, load).await?);
             return Ok(loaded);

@@ -16,7 +16,7 @@ use crate::{
     learning::{
         run_log::source::{Inquiry, Relearning},
         source_id::SourceId,
-        worker::Subject,
+        worker::JobMaterial,
     },
     stats::ended_runs::EndedKind,
 };
@@ -39,8 +39,8 @@ fn advance(relearning: &mut Relearning, answer: &Answered) {
 
 impl LessonWriter {
     /// What a relearning goes on with after `answer`. `None` if it has read all runs, or if the job was dropped.
-    pub(super) fn rest_of_relearning(&self, job: &JobId, subject: &Subject, answer: &Answered) -> Option<JobInput> {
-        let Subject::Input(id) = subject else { return None };
+    pub(super) fn rest_of_relearning(&self, job: &JobId, subject: &JobMaterial, answer: &Answered) -> Option<JobInput> {
+        let JobMaterial::Input(id) = subject else { return None };
         answer.shown.input.source.relearning()?;
         let mut rest = self.queue.read(id).ok()?;
         let Some(Inquiry::Relearning(relearning)) = &mut rest.source.inquiry else { return None };

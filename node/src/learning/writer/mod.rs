@@ -84,10 +84,10 @@ use self::{
     case_store::CaseStore, complaints::WaitingReplies, evidence::Evidence, intake::Intake,
     kept_corrections::KeptCorrections, known::KnownLessons, queue::Queue, sample::Sample,
 };
-pub(crate) use super::run_log::source::Source;
+pub(crate) use super::run_log::source::CaseSource;
 use super::{
     episodes::Episodes,
-    ingest::{Backend, Ingest},
+    ingest::{ExtractorBackend, Ingest},
     job_plan::Models,
     questions::Questions,
     run_log::RunLog,
@@ -95,7 +95,7 @@ use super::{
 };
 use crate::{
     api::ApiResult,
-    learning::worker::{Induction, Plan},
+    learning::worker::{Induction, InductionPlan},
     mistakes::Mistakes,
 };
 
@@ -158,12 +158,12 @@ impl LessonWriter {
     }
 
     /// The model for the conversations and runs of this node. `None` unless the user has turned reflection on.
-    pub fn plan(&self) -> Option<&Plan> {
+    pub fn plan(&self) -> Option<&InductionPlan> {
         self.models.reflection.as_ref()
     }
 
     /// The model that reads the corrections of this node's runs.
-    pub fn correction_plan(&self) -> Option<Plan> {
+    pub fn correction_plan(&self) -> Option<InductionPlan> {
         self.models.author().cloned()
     }
 
@@ -202,8 +202,8 @@ impl LessonWriter {
 }
 
 fn configured_models(settings: &Induction) -> Models {
-    let reflection = settings.reflection_wait().and_then(|_| Plan::of(&settings.configured).ok());
-    let mut induction = Backend::for_ended_runs(settings).plan().cloned();
+    let reflection = settings.reflection_wait().and_then(|_| InductionPlan::of(&settings.configured).ok());
+    let mut induction = ExtractorBackend::for_ended_runs(settings).plan().cloned();
     if reflection.is_some()
         && let Some(model) = &mut induction
     {

@@ -27,7 +27,7 @@ use super::{
     reflection::{Checks, Prompts},
     run_selection::RunSelection,
 };
-use crate::learning::{run_log::source::Source, worker::Induction};
+use crate::learning::{run_log::source::CaseSource, worker::Induction};
 
 /// What a kind of reflection supplies for each step of its job.
 pub(super) struct Mode {
@@ -41,7 +41,7 @@ pub(super) struct Mode {
 /// The modes that take only some runs. [`conversation`] gets the others.
 const BY_PRECEDENCE: [&Mode; 2] = [&playbook::MODE, &rules::MODE];
 
-pub(super) fn of_run(settings: &Induction, source: &Source) -> &'static Mode {
+pub(super) fn of_run(settings: &Induction, source: &CaseSource) -> &'static Mode {
     BY_PRECEDENCE.into_iter().find(|mode| mode.runs.takes(settings, source)).unwrap_or(&conversation::MODE)
 }
 

@@ -26,12 +26,12 @@ use crate::{
     api::{ApiResult, Ask},
     config::private_files as files,
     learning::{
-        ingest::{ImportHistory, Ingest, IngestError, Reflected, SourceId},
+        ingest::{Ingest, IngestError, RecentImports, Reflected, SourceId},
         run_log::{
             case::StoredCase,
-            source::{Inquiry, Source},
+            source::{CaseSource, Inquiry},
         },
-        worker::{CORRECTION_SUFFIX, FEEDBACK_SUFFIX, Induction, Plan, SAMPLE_SUFFIX, Subject, Work},
+        worker::{CORRECTION_SUFFIX, FEEDBACK_SUFFIX, Induction, InductionPlan, JobMaterial, SAMPLE_SUFFIX, Work},
     },
 };
 
@@ -62,7 +62,7 @@ impl Queue {
     /// Returns the ids of its inputs: none if there is no room, and several for a user's long conversation.
     pub(super) fn submit(
         &self,
-        plan: &Plan,
+        plan: &InductionPlan,
         run: &CapturedRun,
         kept: Option<Reference>,
         ledger: Ledger<'_>,
@@ -117,7 +117,7 @@ impl Queue {
     }
 
     /// Writes an input's file, and returns the job that reads it.
-    pub(super) fn save_input(&self, plan: &Plan, id: String, input: &JobInput) -> ApiResult<Vec<u8>> {
+    pub(super) fn save_input(&self, plan: &InductionPlan, id: String, input: &JobInput) -> ApiResult<Vec<u8>> {
         self.write_input(&id, input)?;
         Ok(job_about(plan, &input.source, id))
     }
@@ -167,9 +167,9 @@ impl Queue {
     /// Whether a job reads a run or a conversation of this node, and not of an import.
     pub fn is_about_own_run(&self, job: &Job) -> bool {
         match Work::subject(&job.work) {
-            Some(Subject::Input(id)) => self.outline(&id).is_ok_and(|input| input.source.import_stamp_ms.is_none()),
-            Some(Subject::Episode(_)) => true,
-            Some(Subject::Replies(_)) | None => false,
+            Some(JobMaterial::Input(id)) => self.outline(&id).is_ok_and(|input| input.source.import_stamp_ms.is_none()),
+            Some(JobMaterial::Episode(_)) => true,
+            Some(JobMaterial::Replies(_)) | None => false,
         }
     }
 
@@ -184,7 +184,7 @@ impl Queue {
     }
 
     /// Whether a job other than `except` is waiting or running whose source `is_wanted`.
-    pub(super) fn has_open_job(&self, except: &JobId, is_wanted: impl Fn(&Source) -> bool) -> bool {
+    pub(super) fn has_open_job(&self, except: &JobId, is_wanted: impl Fn(&CaseSource) -> bool) -> bool {
         self.open_sources(Some(except)).any(|source| is_wanted(&source))
     }
 
@@ -200,11 +200,11 @@ impl Queue {
     }
 
     /// The sources of the jobs that are waiting or running. Each is read from disk when the iterator reaches it.
-    fn open_sources(&self, except: Option<&JobId>) -> impl Iterator<Item = Source> {
+    fn open_sources(&self, except: Option<&JobId>) -> impl Iterator<Item = CaseSource> {
         let jobs = self.induction.jobs.list().into_iter().map(|(job, _)| job);
         let open = jobs.filter(move |job| !job.has_failed() && Some(&job.id()) != except);
         open.filter_map(|job| match Work::subject(&job.work) {
-            Some(Subject::Input(id)) => self.outline(&id).ok().map(|case| case.source),
+            Some(JobMaterial::Input(id)) => self.outline(&id).ok().map(|case| case.source),
             _ => None,
         })
     }
@@ -289,8 +289,8 @@ impl Queue {
     fn input_jobs(&self) -> Vec<(JobId, String)> {
         let jobs = self.induction.jobs.list().into_iter();
         jobs.filter_map(|(job, _)| match Work::subject(&job.work)? {
-            Subject::Input(id) => Some((job.id(), id)),
-            Subject::Episode(_) | Subject::Replies(_) => None,
+            JobMaterial::Input(id) => Some((job.id(), id)),
+            JobMaterial::Episode(_) | JobMaterial::Replies(_) => None,
         })
         .collect()
     }
@@ -309,8 +309,8 @@ impl Queue {
         Ok(self.ingest.write_settings(&bank, settings)?)
     }
 
-    pub(super) fn import_history(&self) -> ImportHistory<'_> {
-        ImportHistory::new(&self.ingest, &self.home)
+    pub(super) fn import_history(&self) -> RecentImports<'_> {
+        RecentImports::new(&self.ingest, &self.home)
     }
 
     pub(super) fn path(&self, id: &str) -> PathBuf {
@@ -318,15 +318,15 @@ impl Queue {
     }
 }
 
-fn job_about(plan: &Plan, source: &Source, input_id: String) -> Vec<u8> {
+fn job_about(plan: &InductionPlan, source: &CaseSource, input_id: String) -> Vec<u8> {
     let is_outside_production = source.environment().is_some();
     Work { is_outside_production, ..plan.work(source.bank, Ask::Lessons, Vec::new()) }
-        .to_bytes_about(&Subject::Input(input_id))
+        .to_bytes_about(&JobMaterial::Input(input_id))
 }
 
 /// The project, the conversation and the part. The worker runs one job of a project at a time.
-pub(super) fn input_id(plan: &Plan, identity: &str, input: &JobInput) -> String {
-    let Source { bank, projects, conversation, .. } = &input.source;
+pub(super) fn input_id(plan: &InductionPlan, identity: &str, input: &JobInput) -> String {
+    let CaseSource { bank, projects, conversation, .. } = &input.source;
     let project = format!("{bank} {}", projects.first().map_or("", String::as_str));
     let part = format!("{identity} {} {}", input.transcript.earlier_steps, plan.target.describe());
     [&project, conversation, &part].map(|text| short_hash(text)).join("-")

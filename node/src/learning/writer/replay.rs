@@ -13,7 +13,7 @@ use crate::{
         obstacle::tool_of,
         render::{Transcript, shortened},
     },
-    privacy::sanitize::routine::{Kind, tokens},
+    privacy::sanitize::routine::{JsTokenKind, tokens},
     scripts::{inner_steps::is_inner, source},
 };
 
@@ -79,7 +79,8 @@ pub(super) fn failure(mut engine: Engine, input: &JobInput, note: &Note) -> Opti
 /// Whether the code has a word in a spelling that no record keeps, such as one with a joiner. It would miss that word in
 /// the records, and find it on the real page. A mere separator or byte order mark is no word.
 fn has_unrecorded_spelling(code: &str) -> bool {
-    let literals = tokens(code).into_iter().filter(|token| matches!(token.kind, Kind::String | Kind::Pattern));
+    let literals =
+        tokens(code).into_iter().filter(|token| matches!(token.kind, JsTokenKind::String | JsTokenKind::Pattern));
     let mut words = literals.flat_map(|token| Vec::from_iter(token.text.split_whitespace().map(String::from)));
     words.any(|word| clean(&word) != word && clean(&word).contains(|c: char| !c.is_ascii() || c.is_alphabetic()))
 }

@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     api::ApiResult,
-    learning::{ingest::Ingest, live_run::RunTools, run_log::source::Source, worker::Induction},
+    learning::{ingest::Ingest, live_run::RunTools, run_log::source::CaseSource, worker::Induction},
     timing,
 };
 
@@ -32,7 +32,7 @@ pub(super) trait RunSelection: Sync {
     fn prepare(&self, _run: &mut JobInput, _tools: RunTools) {}
 
     /// Whether a site with these settings gives it the graded runs from `source`.
-    fn takes(&self, settings: &Induction, source: &Source) -> bool;
+    fn takes(&self, settings: &Induction, source: &CaseSource) -> bool;
 
     /// Whether a queued job is its own. The settings may have changed while the job was waiting.
     fn reads(&self, settings: &Induction, input: &JobInput) -> bool {

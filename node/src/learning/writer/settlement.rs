@@ -26,9 +26,9 @@ use crate::{
     api::ApiResult,
     learning::{
         ingest::Ingest,
-        questions::{Question, Topic},
+        questions::{KeptQuestion, Topic},
         source_id::SourceId,
-        worker::{ModelError, Subject},
+        worker::{JobMaterial, ModelError},
     },
     mistakes::{MistakeId, MistakeRef, MistakenRun, Occurrence},
 };
@@ -77,7 +77,7 @@ impl LessonWriter {
         for point in &points {
             if let Some(Reply::Question { topic, text, held }) = &point.outcome.reply {
                 let question = self.question(shown, point, *topic, text.clone());
-                questions.push(Question { held: held.clone(), ..question });
+                questions.push(KeptQuestion { held: held.clone(), ..question });
             }
         }
         let sources = sources_of(committer, shown);
@@ -86,7 +86,12 @@ impl LessonWriter {
     }
 
     /// Lists the feedback of a job that has failed as having led to nothing. A retry replaces that.
-    pub(super) fn settle_failure(&self, subject: &Subject, shown: &Reflection, error: &ModelError) -> ApiResult<()> {
+    pub(super) fn settle_failure(
+        &self,
+        subject: &JobMaterial,
+        shown: &Reflection,
+        error: &ModelError,
+    ) -> ApiResult<()> {
         // The error itself may quote another run.
         let reason = match error {
             ModelError::NoLesson(_) => "the guards refused all that the writer drew from it; see 'folklore jobs'",
@@ -94,7 +99,7 @@ impl LessonWriter {
             _ => "the writer's model failed; see 'folklore jobs'",
         };
         let _erasing = self.erasing.read();
-        let is_erased = matches!(subject, Subject::Input(id) if !self.queue.path(id).exists());
+        let is_erased = matches!(subject, JobMaterial::Input(id) if !self.queue.path(id).exists());
         if is_erased || self.intake.evidence.lock().has_revoked(&shown.input, shown.loaded_at) {
             return Ok(());
         }
@@ -129,7 +134,7 @@ impl LessonWriter {
     }
 
     /// One question for each mistake, until it is answered.
-    fn questions_about_failed_fixes(&self, shown: &Reflection, points: &[Point<'_>]) -> ApiResult<Vec<Question>> {
+    fn questions_about_failed_fixes(&self, shown: &Reflection, points: &[Point<'_>]) -> ApiResult<Vec<KeptQuestion>> {
         let mut repeated = BTreeMap::new();
         for point in points {
             if let Some(id) = point.mistake
@@ -159,10 +164,10 @@ impl LessonWriter {
     }
 
     /// It is about the first of the point's runs on which a person has commented. The caller sets its sources.
-    fn question(&self, shown: &Reflection, point: &Point<'_>, topic: Topic, text: String) -> Question {
+    fn question(&self, shown: &Reflection, point: &Point<'_>, topic: Topic, text: String) -> KeptQuestion {
         let source = &shown.input.source;
         let run = point.runs.iter().find(|run| run.needs_reply()).unwrap_or(&point.runs[0]);
-        Question {
+        KeptQuestion {
             bank: source.bank,
             tags: source.projects.iter().chain(&source.work).cloned().collect(),
             run: run.id,
@@ -180,8 +185,8 @@ impl LessonWriter {
     }
 }
 
-fn question_about(run: &RunRef<'_>, question: Question) -> Question {
-    Question {
+fn question_about(run: &RunRef<'_>, question: KeptQuestion) -> KeptQuestion {
+    KeptQuestion {
         run: run.id,
         conversation: run.conversation.to_owned(),
         like_runs: Vec::new(),

@@ -14,7 +14,7 @@ use crate::{
     api::ApiResult,
     learning::{
         ingest::{CORRECTED, Ingest, Relation, is_label_free},
-        run_log::{grade::CaseGrade, source::Source},
+        run_log::{grade::CaseGrade, source::CaseSource},
     },
 };
 
@@ -32,7 +32,7 @@ pub(super) fn note_reading(ledger: &mut Ledger<'_>, conversation: &CapturedRun) 
 ///
 /// A track's lessons come from many runs, and one mistake says little against them. There the writer mends what is to
 /// blame, and only an amendment takes anything back: what the earlier correction has taught.
-pub(super) fn may_take_back(source: &Source, grade: &CaseGrade) -> bool {
+pub(super) fn may_take_back(source: &CaseSource, grade: &CaseGrade) -> bool {
     grade.correction.as_ref().is_some_and(|correction| source.track.is_none() || correction.is_amendment())
 }
 

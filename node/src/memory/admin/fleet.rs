@@ -12,7 +12,7 @@ use crate::{
         views::to_author,
     },
     privacy::sanitize::redacted,
-    sharing::mailbox::Report,
+    sharing::mailbox::MailboxReport,
     timing,
 };
 
@@ -25,7 +25,7 @@ const MAX_NAMED: usize = 5;
 pub(super) struct Fleet<'a> {
     pub members: &'a Members,
     pub presence: &'a BankPresence,
-    pub mailbox: Option<&'a Report>,
+    pub mailbox: Option<&'a MailboxReport>,
     pub snapshot: &'a Snapshot,
     pub observed: &'a Observations,
     pub me: AuthorId,

@@ -17,7 +17,7 @@ use crate::{
         members::Members,
         peers::route_info,
     },
-    sharing::mailbox::Report,
+    sharing::mailbox::MailboxReport,
 };
 
 /// Two rounds of anti-entropy, with their jitter.
@@ -115,7 +115,7 @@ impl Admin {
 }
 
 /// While no peer is connected, a bank with a mailbox is as healthy as that. Sleeping laptops are no fault.
-fn count_mailbox(health: &mut BankHealth, report: Report) {
+fn count_mailbox(health: &mut BankHealth, report: MailboxReport) {
     if health.connected_peers > 0 {
         return;
     }

@@ -20,7 +20,7 @@ use crate::{
     api::{ApiResult, Check},
     banks::archive,
     learning::run_log,
-    privacy::sanitize::{Reason, SUPPLIED_VALUE, is_automatic, mask_prompt, mask_step, private_values_of},
+    privacy::sanitize::{PrivacyReason, SUPPLIED_VALUE, is_automatic, mask_prompt, mask_step, private_values_of},
     workspace::notes,
 };
 
@@ -54,7 +54,7 @@ impl Audit {
         classes: Classes,
         location: &dyn Fn() -> String,
         texts: impl IntoIterator<Item = &'t str>,
-        supplied: impl IntoIterator<Item = Reason>,
+        supplied: impl IntoIterator<Item = PrivacyReason>,
     ) {
         let mut credentials = BTreeMap::new();
         let mut personal = BTreeMap::new();
@@ -126,7 +126,7 @@ impl Audit {
 }
 
 /// Collects the prompts and steps at any depth of a record, and the values that the current rules would mask in them.
-fn read_turns(record: &Value, texts: &mut Vec<String>, supplied: &mut Vec<Reason>) {
+fn read_turns(record: &Value, texts: &mut Vec<String>, supplied: &mut Vec<PrivacyReason>) {
     let field = |name: &str| record.get(name).and_then(Value::as_str).map(str::to_owned);
     let mut prompts = Vec::from_iter(["text", "task"].into_iter().filter_map(field));
     match (field("action"), field("observation").unwrap_or_default()) {

@@ -12,7 +12,7 @@ use crate::{
     api::{self, Check},
     banks::{engine::Snapshot, threads},
     config::home::{
-        Damage, Home,
+        DamagedFile, Home,
         files::{self, StoreKind},
     },
 };
@@ -117,13 +117,13 @@ fn database_check(home: &Home, report: Result<VerifyReport, String>, first_step:
         Ok(report) if report.ok() => Check::new(DATABASE_CHECK, true, report.to_string()),
         Ok(report) => {
             let remedy = format!("to salvage what is intact and fetch the rest from peers, {first_step}");
-            Check::new(DATABASE_CHECK, false, Damage { path, problem: report.to_string(), remedy }.to_string())
+            Check::new(DATABASE_CHECK, false, DamagedFile { path, problem: report.to_string(), remedy }.to_string())
         }
         Err(error) => Check::new(DATABASE_CHECK, false, format!("{}: {error}", path.display())),
     }
 }
 
-fn check_threads(found: Vec<Damage>, is_verified: bool) -> Vec<Check> {
+fn check_threads(found: Vec<DamagedFile>, is_verified: bool) -> Vec<Check> {
     if is_verified && found.is_empty() {
         return vec![Check::new("thread files", true, "no damage found")];
     }
@@ -141,8 +141,8 @@ fn check_plain_files(home: &Home, verify: bool) -> Vec<Check> {
     report(found)
 }
 
-fn report(found: Vec<Damage>) -> Vec<Check> {
-    let mut details: Vec<String> = found.iter().take(MAX_NAMED).map(Damage::to_string).collect();
+fn report(found: Vec<DamagedFile>) -> Vec<Check> {
+    let mut details: Vec<String> = found.iter().take(MAX_NAMED).map(DamagedFile::to_string).collect();
     if found.len() > MAX_NAMED {
         details.push(format!("and {} more", found.len() - MAX_NAMED));
     }

@@ -9,7 +9,7 @@ use crate::{
     api::{ApiResult, ContextRequest, ContextResponse, UpcomingRun},
     learning::live_run::LiveRun,
     memory::runs::to_run,
-    privacy::sanitize::OperatorText,
+    privacy::sanitize::PromptAndTools,
     recall::examples::ExampleRequest,
 };
 
@@ -104,8 +104,8 @@ impl Contexts {
     }
 }
 
-pub(super) fn operator_of(upcoming: &UpcomingRun) -> OperatorText {
+pub(super) fn operator_of(upcoming: &UpcomingRun) -> PromptAndTools {
     let tools = Vec::from_iter(upcoming.tools.iter().map(|tool| serde_json::json!(tool).to_string()));
-    let text = upcoming.system_prompt.as_ref().and_then(|it| OperatorText::new(it, tools.iter().map(String::as_str)));
-    OperatorText::with_agent_name(text, upcoming.begin.agent_name.as_deref()).unwrap_or_default()
+    let text = upcoming.system_prompt.as_ref().and_then(|it| PromptAndTools::new(it, tools.iter().map(String::as_str)));
+    PromptAndTools::with_agent_name(text, upcoming.begin.agent_name.as_deref()).unwrap_or_default()
 }

@@ -14,7 +14,7 @@ use crate::{
     banks::{
         engine::decode_reply,
         grade_questions::{GradeQuestion, MAX_NAMESAKES, Namesakes, NamesakesQuery, RunQuery},
-        run_questions::Question,
+        run_questions::RunQuestion,
     },
     conversations::run_names::NameHash,
     memory::run_names::Asker,
@@ -189,7 +189,7 @@ impl Grades {
         // Reading this node's runs took time, and the members count back from when they are asked.
         let sent_ms = TimeMs::now().0;
         let min_age_ms = if waited_ms == 0 { 0 } else { waited_ms + sent_ms.saturating_sub(asked_ms) };
-        let question = Question::Grade(GradeQuestion::List(NamesakesQuery { run: query, environment, min_age_ms }));
+        let question = RunQuestion::Grade(GradeQuestion::List(NamesakesQuery { run: query, environment, min_age_ms }));
         let surveys = Vec::from_iter(banks.iter().map(|bank| self.survey(bank.id, &question, timeout)));
         let surveys = try_join_all(surveys).await?;
         self.blocking(move |this| {

@@ -24,7 +24,7 @@ use crate::{
     api::{self, ApiError, ApiResult, ErrorCode, Grade, TimeMs},
     banks::{grade_questions::RunQuery, visibility::View},
     config::private_files::{self as files, FileError},
-    conversations::{DropCause, Losses, Verdict, Verdicts, digest},
+    conversations::{DropCause, EvaluatorVerdict, Losses, Verdicts, digest},
     environment::Environment,
     integrity,
     privacy::sanitize::{brief, redacted},
@@ -243,7 +243,7 @@ fn to_submission(run: &str, evaluations: &[(Evaluation, bool)]) -> Submission {
     for (evaluation, has_passed) in evaluations {
         // The traces of a chat's turns form one run, and each has its own verdicts.
         let criterion = digest(&[run, &evaluation.name]);
-        verdicts.add(Verdict { criterion, at_ns: evaluation.time_ns, has_passed: *has_passed });
+        verdicts.add(EvaluatorVerdict { criterion, at_ns: evaluation.time_ns, has_passed: *has_passed });
         if !has_passed && !evaluation.expected.trim().is_empty() {
             expected = Some(stored_text(&evaluation.expected));
         }

@@ -11,7 +11,9 @@ use super::{Grades, Submission};
 use crate::{
     api::{self, ApiError, ApiResult, EndResponse, Grade, InBank},
     banks::{archive, grade_questions::RunQuery, stored_names},
-    conversations::{Alias, Ending, Event, Kind, NamedConversation, Origin, gateways::RunTag, run_names::NameHash},
+    conversations::{
+        Alias, ConversationEnd, Event, EventKind, NamedConversation, Origin, gateways::RunTag, run_names::NameHash,
+    },
     environment::Environment,
     memory::run_names::{self, Asker},
     privacy::readers::PRIVATE_TAG,
@@ -177,8 +179,8 @@ impl Grades {
             !api::is_same_score(grade.score, row.and_then(|row| row.score))
         };
         let id = NameHash::of(&before.origin.run_id());
-        let event = Event::new("end".into(), before.origin, Kind::SessionEnd);
-        let ending = Ending { event, answer: None, judge: None, correction: None, grade: Some(grade) };
+        let event = Event::new("end".into(), before.origin, EventKind::SessionEnd);
+        let ending = ConversationEnd { event, answer: None, judge: None, correction: None, grade: Some(grade) };
         let ended = self.memory.services().jobs.end_conversation(&self.conversations, ending)?;
         if let Some(digest) = &ended.run {
             // A later grade for the digest must reach the conversation, and not only its stored run.

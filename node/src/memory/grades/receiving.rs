@@ -14,7 +14,7 @@ use crate::{
     api::{self, ApiError, ApiResult, EndResponse, Grade},
     banks::{
         blocking::wait,
-        grade_questions::{ExchangeKey, GradeQuestion, GradeReceiver, Namesakes, NamesakesQuery, Offer, RunQuery},
+        grade_questions::{ExchangeKey, GradeOffer, GradeQuestion, GradeReceiver, Namesakes, NamesakesQuery, RunQuery},
         visibility::View,
     },
     conversations::{Alias, run_names::NameHash},
@@ -58,14 +58,14 @@ impl Receiver {
         Self { grades, offers: Mutex::default() }
     }
 
-    fn offer(&self, bank: BankId, query: RunQuery) -> ApiResult<Option<Offer>> {
+    fn offer(&self, bank: BankId, query: RunQuery) -> ApiResult<Option<GradeOffer>> {
         let age_ms = match self.grades.within(bank).find(&query, Asker::Member)? {
             Some(found) => self.grades.age_ms(&found)?,
             None if self.grades.conversations.gateways.may_bring(query.name.into(), bank) => UNRECORDED_AGE_MS,
             None => return Ok(None),
         };
         let key = OneTimeKey::generate()?;
-        let offer = Offer { key: key.public, age_ms };
+        let offer = GradeOffer { key: key.public, age_ms };
         self.keep(OpenOffer { key, bank, query, envelope: Vec::new() });
         Ok(Some(offer))
     }

@@ -9,7 +9,7 @@ use crate::{
     activity::Pacer,
     api::{ApiResult, NODE_REFUSED},
     banks::members::Members,
-    conversations::{Ended, Ending},
+    conversations::{ConversationEnd, ConversationEnded},
     timing,
 };
 
@@ -27,7 +27,7 @@ impl Grades {
     }
 
     /// Serves `POST /v1/hook/end`. Blocks.
-    pub fn end_for_gateway(&self, ending: Ending) -> ApiResult<Ended> {
+    pub fn end_for_gateway(&self, ending: ConversationEnd) -> ApiResult<ConversationEnded> {
         let is_graded = ending.event.outcome.is_some() || ending.correction.is_some() || ending.grade.is_some();
         let bank = ending.event.bank().and_then(|name| self.memory.bank(Some(name)).ok());
         let mut ended = self.memory.services().jobs.end_conversation(&self.conversations, ending)?;

@@ -18,9 +18,9 @@ use crate::{
     api::{self, ApiError, ApiResult, EndResponse, ErrorCode, Graded, InBank},
     banks::{
         engine::{decode_reply, local_bank},
-        grade_questions::{GradeQuestion, Offer, RunQuery},
+        grade_questions::{GradeOffer, GradeQuestion, RunQuery},
         names::SiteNames,
-        run_questions::Question,
+        run_questions::RunQuestion,
     },
     environment::Environment,
     privacy::sanitize::{brief, redacted},
@@ -41,7 +41,7 @@ pub(super) struct Holder {
     bank: BankInfo,
     pub member: AuthorId,
     route: Vec<AuthorId>,
-    offer: Offer,
+    offer: GradeOffer,
 }
 
 impl Holder {
@@ -143,7 +143,7 @@ impl Grades {
     pub(super) async fn survey(
         &self,
         bank: BankId,
-        question: &Question,
+        question: &RunQuestion,
         wait: Duration,
     ) -> ApiResult<(Vec<SurveyReply>, Vec<AuthorId>)> {
         let engine = &self.memory.banks().engine;
@@ -155,7 +155,7 @@ impl Grades {
     }
 
     pub(super) async fn search(&self, bank: &BankInfo, query: RunQuery, wait: Duration) -> ApiResult<Search> {
-        let (replies, silent) = self.survey(bank.id, &Question::Grade(GradeQuestion::Find(query)), wait).await?;
+        let (replies, silent) = self.survey(bank.id, &RunQuestion::Grade(GradeQuestion::Find(query)), wait).await?;
         let mut holders = Vec::new();
         for reply in replies {
             if let Some(offer) = decode_reply(&reply) {
@@ -234,7 +234,7 @@ impl Grades {
         while let Some(piece) = pieces.next() {
             let is_last = pieces.peek().is_none();
             let question =
-                Question::Grade(GradeQuestion::Piece { offer: holder.offer.key, bytes: piece.into(), is_last });
+                RunQuestion::Grade(GradeQuestion::Piece { offer: holder.offer.key, bytes: piece.into(), is_last });
             let reply = banks.engine.ask_member(holder.bank.id, &holder.route, &question, PIECE_TIMEOUT_MS).await?;
             result = reply.ok_or_else(|| ApiError::unavailable("it has not confirmed the grade"))?;
         }

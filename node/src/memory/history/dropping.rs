@@ -123,7 +123,7 @@ impl History {
         for id in ids {
             let case = self.finder.ingest.library().precedents.read(id)?;
             let Some(case) = case.filter(|case| self.banks.view.shows(store, &case.agent.bank)) else { continue };
-            if matches!(case.origin, precedents::Origin::Pooled { .. }) {
+            if matches!(case.origin, precedents::CaseOrigin::Pooled { .. }) {
                 return Err(ApiError::refused("another site has pooled this case: erase it there, or here by --words"));
             }
             selected.push(*id);

@@ -12,7 +12,7 @@ use folklore_store::{
 use super::History;
 use crate::{
     api::{ApiResult, GivenPrecedent, PrecedentAnswer, PrecedentCase, TimeMs},
-    precedents::{Case, CaseId, CountedAnswer, Decision, Label, Origin, Precedent, Reader, label_key},
+    precedents::{Case, CaseDecision, CaseId, CaseOrigin, CountedAnswer, Label, Precedent, Reader, label_key},
     privacy::sanitize::redacted,
     recall::kind_of_work::work_tags,
     stats::{ended_runs::EndedRun, given_counts::GivenCount},
@@ -123,7 +123,7 @@ impl History {
 
     /// Shows the decision that has the label with the key `counted`, or else the last one.
     fn shown_case(&self, case: &Case, counted: Option<u64>) -> PrecedentCase {
-        let is_counted = |decision: &&Decision| right_labels(decision).iter().any(|it| Some(it.key()) == counted);
+        let is_counted = |decision: &&CaseDecision| right_labels(decision).iter().any(|it| Some(it.key()) == counted);
         let decision = case.decisions.iter().rfind(is_counted).or(case.decisions.last());
         let labels = decision.map_or(&[][..], right_labels).iter().map(|Label { field, value, .. }| {
             if field.is_empty() { value.clone() } else { format!("{field} = {value}") }
@@ -132,8 +132,8 @@ impl History {
             id: case.id.short(),
             at: TimeMs(case.dated_ms.unwrap_or(case.graded_ms)),
             name: case.origin.name().map(String::from),
-            site: if let Origin::Pooled { site } = &case.origin { Some(site.clone()) } else { None },
-            imported: if let Origin::Import { stamp_ms } = case.origin { Some(TimeMs(stamp_ms)) } else { None },
+            site: if let CaseOrigin::Pooled { site } = &case.origin { Some(site.clone()) } else { None },
+            imported: if let CaseOrigin::Import { stamp_ms } = case.origin { Some(TimeMs(stamp_ms)) } else { None },
             run: self.banks.store.run_outcome(&case.id.0).map(|_| digest_hex(&case.id.0)),
             task: decision.map(|it| elide(&redacted(&it.prompt), MAX_TASK_BYTES)).unwrap_or_default(),
             answer: redacted(&labels.collect::<Vec<_>>().join(", ")),
@@ -141,6 +141,6 @@ impl History {
     }
 }
 
-fn right_labels(decision: &Decision) -> &[Label] {
+fn right_labels(decision: &CaseDecision) -> &[Label] {
     decision.right.as_ref().map_or(&[], |right| &right.labels)
 }

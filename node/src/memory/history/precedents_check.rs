@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::History;
 use crate::{
     api::Check,
-    precedents::{Agent, SetAside},
+    precedents::{CaseAgent, SetAside},
     privacy::sanitize::{brief, redacted},
     recall::results::wording::bank_argument,
     workspace::project,
@@ -76,8 +76,8 @@ impl History {
 }
 
 /// Users paste the output of `doctor` into bug reports, and a caller's header names the project.
-fn projects_of<'a>(agents: impl IntoIterator<Item = &'a Agent>) -> Option<String> {
-    let name = |agent: &Agent| match project::main_name(agent.project.as_slice()) {
+fn projects_of<'a>(agents: impl IntoIterator<Item = &'a CaseAgent>) -> Option<String> {
+    let name = |agent: &CaseAgent| match project::main_name(agent.project.as_slice()) {
         name if name.is_empty() => "(none)".to_owned(),
         name => brief(&redacted(&name)),
     };

@@ -19,7 +19,7 @@ use crate::{
     conversations::Conversations,
     environment::environment_of,
     learning::{
-        episodes::State,
+        episodes::EpisodeState,
         ingest::{Relation, SourceId},
     },
     memory::{
@@ -41,7 +41,7 @@ pub(super) struct RunLessons {
 impl History {
     pub fn sources(&self, conversations: &Conversations, id: &LessonId) -> ApiResult<api::LessonSources> {
         let mut episodes = self.episodes.all()?;
-        episodes.retain(|it| it.state == State::Answered(*id));
+        episodes.retain(|it| it.state == EpisodeState::Answered(*id));
         let versions = self.with_originals(id)?;
         let mut sources = Vec::new();
         for version in &versions {
@@ -194,7 +194,7 @@ impl History {
         }
         for name in [&summary.id, &summary.name] {
             for episode in self.episodes.of_conversation(name)? {
-                if let State::Answered(id) = episode.state
+                if let EpisodeState::Answered(id) = episode.state
                     && banks.iter().any(|bank| bank.id == episode.bank)
                 {
                     lessons.insert(id);

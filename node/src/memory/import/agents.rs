@@ -7,7 +7,7 @@ use folklore_store::example::agent::may_be_same;
 
 use crate::{
     learning::ingest::Ingest,
-    privacy::sanitize::OperatorText,
+    privacy::sanitize::PromptAndTools,
     recall::{agents::Agents, kind_of_work::has_name},
 };
 
@@ -56,8 +56,10 @@ impl<'a> ImportedAgents<'a> {
         }
         let is_repeated = latest.is_some();
         let prompt = agent.system_prompt.as_deref().unwrap_or_default();
-        let operator = OperatorText::new(prompt, agent.tools.iter().map(String::as_str));
-        let Some(operator) = OperatorText::with_agent_name(operator, agent.name.as_deref()) else { return Vec::new() };
+        let operator = PromptAndTools::new(prompt, agent.tools.iter().map(String::as_str));
+        let Some(operator) = PromptAndTools::with_agent_name(operator, agent.name.as_deref()) else {
+            return Vec::new();
+        };
         if !self.dry_run && !is_repeated {
             self.ingest.redaction().note_operator(self.bank, &operator);
         }

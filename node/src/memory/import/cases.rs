@@ -18,13 +18,13 @@ use crate::{
     learning::{
         ingest::{ImportLog, Ingest},
         live_run::RunTools,
-        worker::Plan,
+        worker::InductionPlan,
         writer::{
             Added, CapturedRun, CaseImport, ImportedCase, MAX_IMPORTED_CASES, MAX_SAMPLE_CALLS, Reading, is_masked,
         },
     },
     memory::jobs::Jobs,
-    privacy::sanitize::{OperatorText, Redactions, Strictness, brief},
+    privacy::sanitize::{PromptAndTools, Redactions, Strictness, brief},
     workspace::project,
 };
 
@@ -61,7 +61,7 @@ impl<'a> ImportedCases<'a> {
         ingest: &'a Ingest,
         log: &'a ImportLog<'a>,
         bank: BankId,
-        plan: Option<Plan>,
+        plan: Option<InductionPlan>,
         dry_run: bool,
         options: &'a super::ImportOptions,
     ) -> Self {
@@ -180,7 +180,7 @@ impl<'a> ImportedCases<'a> {
     /// Neighbouring runs mostly have the same tools, and then share one copy.
     fn run_tools(&mut self, definitions: &[String]) -> Arc<RunTools> {
         if self.latest_tools.0 != definitions {
-            let operator = OperatorText::new("", definitions.iter().map(String::as_str));
+            let operator = PromptAndTools::new("", definitions.iter().map(String::as_str));
             let tools = operator.as_ref().map(RunTools::of).unwrap_or_default();
             self.latest_tools = (definitions.to_vec(), Arc::new(tools));
         }

@@ -15,9 +15,9 @@ use super::{ImportOptions, Importer, Reader, tidied::Tidied};
 use crate::{
     api::{ApiResult, ImportNotes, ImportedFile, NoteKind, NoteOrigin},
     banks::engine::local_bank,
-    learning::ingest::{Backend, Bulk, ImportLog, OUTDATED},
+    learning::ingest::{Bulk, ExtractorBackend, ImportLog, OUTDATED},
     privacy::{
-        readers::{PRIVATE_TAG, Readers, Source, Withheld},
+        readers::{LessonSource, PRIVATE_TAG, Readers, Withheld},
         sanitize::{NoteSubject, Redactions, Supplied},
     },
     scope::{self, HostKey},
@@ -63,7 +63,7 @@ impl ReadFile {
     fn had(&self, lesson: &Lesson, readers: &Readers) -> bool {
         let Some((main, aliases)) = self.project.split_first() else { return true };
         if let Readers::Team(_) = readers {
-            return readers.admit(&Source::Project(self.project.clone())).is_ok();
+            return readers.admit(&LessonSource::Project(self.project.clone())).is_ok();
         }
         let mut projects = lesson.tags.projects();
         let path = |tag: &str| tag.split_once('/').map(|(_, path)| path.to_owned());
@@ -109,7 +109,7 @@ impl<'a> Notes<'a> {
     }
 
     /// A part of the same import that goes to another bank.
-    pub fn bulk(&self, bank: BankId, backend: Backend) -> Bulk<'a> {
+    pub fn bulk(&self, bank: BankId, backend: ExtractorBackend) -> Bulk<'a> {
         self.importer.ingest.bulk(bank, backend, self.dry_run, self.log)
     }
 
@@ -377,7 +377,7 @@ impl<'a> Reader<'a> {
         let readers = if verdict.is_ok() { &self.readers } else { &Readers::ThisNode };
         add_tags(note, origin, is_local, readers);
         // The tag stops later sharing with a team. If a team or the public gets the note now, the user chose that.
-        if source == Source::Private && matches!(readers, Readers::ThisNode | Readers::Members) {
+        if source == LessonSource::Private && matches!(readers, Readers::ThisNode | Readers::Members) {
             note.fields.tags.push(PRIVATE_TAG.into());
         }
         limit_to_paths(note, origin);
@@ -409,7 +409,7 @@ impl<'a> Reader<'a> {
             }
         }
         if let Some(bank) = bank {
-            let mut local = self.note_files.bulk(bank, Backend::None);
+            let mut local = self.note_files.bulk(bank, ExtractorBackend::None);
             self.add_notes(withheld.into_iter().map(|(note, _)| note).collect(), &mut local, file)?;
         }
         Ok(())
@@ -444,12 +444,12 @@ fn named_project(note: &markdown::Note, is_local: bool) -> Option<Project> {
 }
 
 /// A note is also private if it names a folder that is excluded, or that cannot be checked for that.
-fn source_of(note: &markdown::Note, origin: &NoteOrigin, is_local: bool) -> Source {
+fn source_of(note: &markdown::Note, origin: &NoteOrigin, is_local: bool) -> LessonSource {
     let is_excluded = note.folder.is_some() && named_project(note, is_local).is_none_or(|project| project.opted_out);
     if note.is_personal || origin.personal || is_excluded {
-        return Source::Private;
+        return LessonSource::Private;
     }
-    Source::of_tags(&project_tags(note, origin, is_local))
+    LessonSource::of_tags(&project_tags(note, origin, is_local))
 }
 
 /// Globs that a scope cannot hold remain only in the words of the note's condition.

@@ -6,7 +6,7 @@ use folklore_protocol::BankId;
 
 use crate::{
     learning::writer::ImportedCase,
-    precedents::{Agent, CaseId, Reader},
+    precedents::{CaseAgent, CaseId, Reader},
     recall::Library,
 };
 
@@ -22,7 +22,7 @@ const STOPPED: &str = "; agents get none for now where they predict no better th
 #[derive(Default)]
 pub(super) struct Offered {
     ids: BTreeSet<CaseId>,
-    agents: BTreeSet<Agent>,
+    agents: BTreeSet<CaseAgent>,
     has_system_prompt: bool,
     /// Some runs would have been cases if the site kept any.
     pub has_other_runs: bool,

@@ -14,7 +14,7 @@ use crate::{
         ingest::{ImportLog, Ingest, upload},
         job_plan::{JobPlan, Models, RunFacts, plan_jobs},
         render::PromptBudget,
-        worker::Plan,
+        worker::InductionPlan,
         writer::{CapturedRun, ImportedCase, ImportedReplies, estimated_tokens, prompt_view},
     },
     memory::jobs::Jobs,
@@ -46,7 +46,7 @@ pub(super) struct ImportedConversations<'a> {
     jobs: &'a Jobs,
     log: &'a ImportLog<'a>,
     bank: BankId,
-    plan: Plan,
+    plan: InductionPlan,
     dry_run: bool,
     keeps_personal: bool,
     file: FileContext,
@@ -70,7 +70,7 @@ impl<'a> ImportedConversations<'a> {
         ingest: &Ingest,
         log: &'a ImportLog<'a>,
         bank: BankId,
-        plan: Plan,
+        plan: InductionPlan,
         dry_run: bool,
     ) -> Self {
         Self {

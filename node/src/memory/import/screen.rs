@@ -12,10 +12,10 @@ use serde_json::Value;
 use super::{ImportOptions, Reader};
 use crate::{
     api::{ApiResult, ImportResponse, ImportedFile, NoteKind},
-    learning::ingest::{Backend, Rejected},
+    learning::ingest::{ExtractorBackend, Rejected},
     privacy::{
         personal::is_personal,
-        readers::{PRIVATE_TAG, Readers, Source, Withheld},
+        readers::{LessonSource, PRIVATE_TAG, Readers, Withheld},
     },
     workspace::{
         coding_agents::Survey,
@@ -81,7 +81,7 @@ impl Workplace {
 
 impl Reader<'_> {
     /// Whether the bank may get something from `source`.
-    pub(super) fn admit(&self, source: &Source) -> Result<(), Withheld> {
+    pub(super) fn admit(&self, source: &LessonSource) -> Result<(), Withheld> {
         if self.options.personal { Ok(()) } else { self.readers.admit(source) }
     }
 
@@ -89,15 +89,15 @@ impl Reader<'_> {
     pub(super) fn screen(&self, item: &mut Item, workplace: &LazyWorkplace<'_>) -> Result<(), Withheld> {
         let run = match item {
             Item::Run(run) => run,
-            Item::Lesson(lesson) if is_personal(&lesson.fields) => return self.admit(&Source::Private),
-            Item::Lesson(lesson) => return self.admit(&Source::of_tags(&lesson.fields.tags)),
+            Item::Lesson(lesson) if is_personal(&lesson.fields) => return self.admit(&LessonSource::Private),
+            Item::Lesson(lesson) => return self.admit(&LessonSource::of_tags(&lesson.fields.tags)),
             Item::Skipped { .. } => return Ok(()),
         };
         let tags = match workplace.get() {
             Some(workplace) => workplace.tags(run, &self.options.tags),
             None => self.options.tags.clone(),
         };
-        let verdict = self.admit(&Source::of_tags(&[&tags[..], &self.options.tags, &run.tags].concat()));
+        let verdict = self.admit(&LessonSource::of_tags(&[&tags[..], &self.options.tags, &run.tags].concat()));
         let goes_to_team = matches!(self.readers, Readers::Team(_)) && verdict.is_ok();
         if verdict.is_err() || (tags.len() > 1 && !goes_to_team) {
             // `tidy` drops excess tags from the end.
@@ -119,7 +119,7 @@ impl Reader<'_> {
         self.note_withheld(reason, bank.is_some(), &file_name(path));
         let Some(bank) = bank else { return Ok(()) };
         let notes = &self.note_files;
-        let local = self.withheld.get_or_insert_with(|| notes.bulk(bank, Backend::Extractive));
+        let local = self.withheld.get_or_insert_with(|| notes.bulk(bank, ExtractorBackend::Extractive));
         match item {
             Item::Run(run) => return local.add_run(*run, &details.usage, false),
             Item::Lesson(lesson) => local.add_lesson(lesson.source, lesson.fields, lesson.evidence),

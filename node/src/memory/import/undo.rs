@@ -15,16 +15,16 @@ use crate::{
     api::{self, ApiError, ApiResult, TimeMs},
     banks::archive,
     learning::{
-        episodes::{Episode, State},
-        ingest::{ImportHistory, OUTDATED, PastImport, Reflected, SourceId, UNDONE},
-        worker::{Subject, Work},
+        episodes::{Episode, EpisodeState},
+        ingest::{LoggedImport, OUTDATED, RecentImports, Reflected, SourceId, UNDONE},
+        worker::{JobMaterial, Work},
         writer::imported_conversation,
     },
     memory::{
         erasure_notice::leave_with_fleet,
         run_erasure::{Cause, RunErasure},
     },
-    precedents::Origin,
+    precedents::CaseOrigin,
     sharing::transfer::{
         erasures::{Erasure, ErasureLog},
         replaced,
@@ -58,14 +58,14 @@ struct Changes {
 }
 
 impl Importer {
-    pub(super) fn import_history(&self) -> ImportHistory<'_> {
-        ImportHistory::new(&self.ingest, self.jobs.banks.home.dir())
+    pub(super) fn import_history(&self) -> RecentImports<'_> {
+        RecentImports::new(&self.ingest, self.jobs.banks.home.dir())
     }
 
     /// The imports whose bank the caller can see, newest first.
-    fn visible(&self) -> Vec<(PastImport, BankInfo)> {
+    fn visible(&self) -> Vec<(LoggedImport, BankInfo)> {
         let banks = self.jobs.banks.all();
-        let with_bank = |entry: PastImport| {
+        let with_bank = |entry: LoggedImport| {
             let bank = banks.iter().find(|bank| entry.banks.first() == Some(&bank.id))?.clone();
             let is_confined = self.jobs.banks.view.bank.is_some();
             (!is_confined || entry.banks.iter().all(|other| self.ingest.is_same_bank(&bank.id, other)))
@@ -107,7 +107,7 @@ impl Importer {
         Ok(())
     }
 
-    fn runs_of(&self, entry: &PastImport) -> ApiResult<BTreeSet<RunDigest>> {
+    fn runs_of(&self, entry: &LoggedImport) -> ApiResult<BTreeSet<RunDigest>> {
         let history = self.import_history();
         let mut runs = history.runs(entry)?;
         // A run that was erased or never committed may have been added by a later import.
@@ -120,13 +120,13 @@ impl Importer {
 
     fn revert(
         &self,
-        mut entry: PastImport,
+        mut entry: LoggedImport,
         bank: &BankInfo,
         runs: BTreeSet<RunDigest>,
     ) -> ApiResult<api::UndoneImport> {
         let banks = &self.jobs.banks;
         let history = self.import_history();
-        let origin = Origin::Import { stamp_ms: entry.stamp_ms };
+        let origin = CaseOrigin::Import { stamp_ms: entry.stamp_ms };
         let precedents = self.ingest.library().precedents.select(|case| case.origin == origin);
         let mut done = api::UndoneImport {
             import: api::PastImport { undone: true, ..describe(&entry, bank) },
@@ -174,7 +174,7 @@ impl Importer {
         Ok(done)
     }
 
-    fn find(&self, request: &api::UndoRequest) -> ApiResult<(PastImport, BankInfo)> {
+    fn find(&self, request: &api::UndoRequest) -> ApiResult<(LoggedImport, BankInfo)> {
         let only = self.jobs.banks.search_filter(request.bank.as_deref())?;
         let mut entries = self
             .visible()
@@ -217,8 +217,8 @@ impl Importer {
         let mut dropped = 0;
         for (job, _) in self.induction.jobs.list() {
             let is_ours = match Work::subject(&job.work) {
-                Some(Subject::Episode(id)) => episodes.iter().any(|episode| episode.id == id),
-                Some(Subject::Input(_) | Subject::Replies(_)) => false,
+                Some(JobMaterial::Episode(id)) => episodes.iter().any(|episode| episode.id == id),
+                Some(JobMaterial::Input(_) | JobMaterial::Replies(_)) => false,
                 None => Work::from_bytes(&job.work).is_ok_and(|work| work.runs.iter().any(|run| runs.contains(run))),
             };
             if is_ours && self.induction.jobs.drop_job(&job.id())? {
@@ -231,7 +231,7 @@ impl Importer {
     /// Returns the import's examples, which lose only the support that it gave them.
     fn revert_records(
         &self,
-        entry: &PastImport,
+        entry: &LoggedImport,
         bank: &BankInfo,
         work: &ModelWork,
         done: &mut api::UndoneImport,
@@ -271,7 +271,7 @@ impl Importer {
     /// Replays this node's records in `bank` to find the import's changes that are still in force.
     fn changes(
         &self,
-        entry: &PastImport,
+        entry: &LoggedImport,
         bank: &BankInfo,
         work: &ModelWork,
         is_own: impl Fn(&AuthorId) -> bool,
@@ -346,12 +346,12 @@ impl Importer {
 
 fn answer(episode: &Episode) -> Option<LessonId> {
     match episode.state {
-        State::Answered(lesson) => Some(lesson),
+        EpisodeState::Answered(lesson) => Some(lesson),
         _ => None,
     }
 }
 
-fn describe(entry: &PastImport, bank: &BankInfo) -> api::PastImport {
+fn describe(entry: &LoggedImport, bank: &BankInfo) -> api::PastImport {
     api::PastImport {
         id: entry.id,
         at: TimeMs(entry.stamp_ms),

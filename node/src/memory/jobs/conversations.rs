@@ -5,17 +5,21 @@ use folklore_models::{Endpoint, chat::ChatProvider};
 use super::Jobs;
 use crate::{
     api::{ApiResult, ModelRequest},
-    conversations::{Conversations, Ended, Ending, Judge},
-    learning::{ingest::Backend, job_plan::Models},
+    conversations::{ConversationEnd, ConversationEnded, Conversations, JudgeModel},
+    learning::{ingest::ExtractorBackend, job_plan::Models},
 };
 
 impl Jobs {
-    pub fn end_conversation(&self, conversations: &Conversations, mut ending: Ending) -> ApiResult<Ended> {
+    pub fn end_conversation(
+        &self,
+        conversations: &Conversations,
+        mut ending: ConversationEnd,
+    ) -> ApiResult<ConversationEnded> {
         let models = self.models_of(ending.judge.take())?;
         conversations.finish(ending, models)
     }
 
-    fn models_of(&self, judge: Option<Judge>) -> ApiResult<Models> {
+    fn models_of(&self, judge: Option<JudgeModel>) -> ApiResult<Models> {
         Ok(match judge {
             Some(judge) => self.backend_of(judge)?.plan().map(Models::requested).unwrap_or_default(),
             None => self.lesson_writer.models(),
@@ -23,7 +27,7 @@ impl Jobs {
     }
 
     /// An API key is sent only to the exact configured or default URL, so that URL replaces an equivalent spelling.
-    fn backend_of(&self, Judge { provider, url, model }: Judge) -> ApiResult<Backend> {
+    fn backend_of(&self, JudgeModel { provider, url, model }: JudgeModel) -> ApiResult<ExtractorBackend> {
         let configured = &self.induction.configured;
         let api = ChatProvider::named(&provider);
         let address = |url: &str| Endpoint::parse(url).ok().map(|endpoint| endpoint.join("/v1/"));
@@ -31,6 +35,10 @@ impl Jobs {
         let known = [configured_url, api.map(ChatProvider::default_url)];
         let same = known.into_iter().flatten().find(|known| address(known) == address(&url));
         let base_url = Some(same.map_or(url.clone(), String::from));
-        Backend::named(&provider, &ModelRequest { model: Some(model), base_url, ..ModelRequest::default() }, configured)
+        ExtractorBackend::named(
+            &provider,
+            &ModelRequest { model: Some(model), base_url, ..ModelRequest::default() },
+            configured,
+        )
     }
 }

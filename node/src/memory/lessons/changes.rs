@@ -15,7 +15,7 @@ use crate::{
     banks::{names::SiteNames, shards::Shards},
     learning::ingest::{RETIRED, is_retraction},
     privacy::sanitize::redacted,
-    recall::{Audience, Eligibility, Library, authorship::Writer, rules::restored_from},
+    recall::{Audience, Eligibility, Library, authorship::LessonAuthor, rules::restored_from},
     workspace::project,
 };
 
@@ -187,7 +187,7 @@ impl ChangeReader<'_> {
     pub fn writing(&self, record: &Record) -> api::Writing {
         let (writer, model) = match self.library.writer(record) {
             _ if original(record).is_some() => (WriterKind::Person, None),
-            Some(Writer::Model(name)) => (WriterKind::Model, Some(redacted(name))),
+            Some(LessonAuthor::Model(name)) => (WriterKind::Model, Some(redacted(name))),
             Some(writer) => (writer.kind(), None),
             None => (remover(record.claim()), None),
         };

@@ -23,7 +23,7 @@ use crate::{
         views::{to_author, to_summary},
     },
     privacy::{personal::PERSONAL_TAG, sanitize::redacted},
-    recall::{Audience, Recipients, authorship::Writer, examples, review::Parties, rules::evidence_in},
+    recall::{Audience, Recipients, authorship::LessonAuthor, examples, review::Parties, rules::evidence_in},
     scripts::routine::{call_name, call_name_of},
     workspace::project,
 };
@@ -263,7 +263,8 @@ impl Lessons {
         if let Some(credited) = credited_author(&first) {
             author = api::Author { name: Some(credited), own: false, ..author };
         }
-        let writer = evidence_in(&first).map_or(Writer::Unknown, |it| Writer::of(it, &listed.lesson.tags)).kind();
+        let writer =
+            evidence_in(&first).map_or(LessonAuthor::Unknown, |it| LessonAuthor::of(it, &listed.lesson.tags)).kind();
         Ok(Some(Row { listed, bank, date: TimeMs(first.fields().at_ms), author, writer }))
     }
 

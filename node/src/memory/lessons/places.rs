@@ -13,7 +13,7 @@ use crate::{
     conversations::NextConversation,
     environment::environment_of,
     learning::ingest::WaitingLesson,
-    recall::{Audience, agent_setups::Setup},
+    recall::{Audience, agent_setups::AgentSetup},
     scope::Place,
 };
 
@@ -97,7 +97,7 @@ impl PlaybookReader<'_> {
     /// What a run gets at the place with this id. `None` if it has no parts.
     pub fn parts_of(&self, places: &Places<'_>, id: &str) -> ApiResult<Option<api::PlaceParts>> {
         let Some((place, parts)) = places.find(id) else { return Ok(None) };
-        let setup = Setup { bank: Some(self.bank.to_string()), ..Setup::default() };
+        let setup = AgentSetup { bank: Some(self.bank.to_string()), ..AgentSetup::default() };
         let given = self.given(&NextConversation::of_agent(self.project, setup), |advisor| match place {
             Place::Host(host) => advisor.at_hosts(std::slice::from_ref(host)),
             // A stored hash gives no tools to offer, so their parts are asked for by id.

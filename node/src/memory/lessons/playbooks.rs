@@ -6,7 +6,7 @@ use folklore_store::{example::agent::may_be_same, lesson_class::Classified, phra
 
 use super::{Lessons, place_label::place_label};
 use crate::{
-    advisor::{Advice, Advisor, CHARS_PER_TOKEN},
+    advisor::{AdviceSearch, Advisor, CHARS_PER_TOKEN},
     api::{self, ApiResult, OtherBanks},
     banks::shards::Shards,
     conversations::{Conversations, NextConversation},
@@ -97,7 +97,7 @@ impl PlaybookReader<'_> {
     pub(super) fn given(
         &self,
         next: &NextConversation,
-        ask: impl FnOnce(&mut Advisor<'_>) -> Option<Advice>,
+        ask: impl FnOnce(&mut Advisor<'_>) -> Option<AdviceSearch>,
     ) -> ApiResult<Vec<Candidate>> {
         self.conversations.with_advisor(next, |mut advisor| {
             // No conversation has a public bank, but its playbooks can be read too.

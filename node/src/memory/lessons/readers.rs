@@ -11,7 +11,7 @@ use crate::{
     learning::teaching::Replaced,
     privacy::{
         personal::{self, PERSONAL_TAG},
-        readers::{PRIVATE_TAG, Readers, Source},
+        readers::{LessonSource, PRIVATE_TAG, Readers},
     },
 };
 
@@ -81,9 +81,9 @@ impl Lessons {
             lesson.tags.push(PRIVATE_TAG.into());
             source = Some(format!("the conversation's work in {project}"));
         }
-        let verdict = readers.admit(&Source::of_tags(&lesson.tags));
+        let verdict = readers.admit(&LessonSource::of_tags(&lesson.tags));
         // A bank in a client's settings is the user's choice for all projects, but not for what is private.
-        let is_for_all = lesson.bank.is_some() && Source::of_tags(&lesson.tags) != Source::Private;
+        let is_for_all = lesson.bank.is_some() && LessonSource::of_tags(&lesson.tags) != LessonSource::Private;
         let may_divert = !is_chosen && !is_for_all && !is_confined;
         if may_divert && let Err(reason) = verdict {
             let source = source.unwrap_or_else(|| reason.to_string());

@@ -7,7 +7,7 @@ use folklore_protocol::LessonId;
 use super::Lessons;
 use crate::{
     api::{ApiResult, SupersedeResponse},
-    sharing::mailbox::Link,
+    sharing::mailbox::MailboxLink,
 };
 
 impl Lessons {
@@ -49,7 +49,7 @@ impl Lessons {
         left
     }
 
-    fn sandbox_links(&self) -> impl Iterator<Item = Arc<Link>> {
+    fn sandbox_links(&self) -> impl Iterator<Item = Arc<MailboxLink>> {
         self.mailboxes.all().into_iter().filter(|link| link.settings.ci)
     }
 }

@@ -15,7 +15,7 @@ use crate::{
     banks::names::SiteNames,
     recall::{
         Recipients,
-        authorship::Writer,
+        authorship::LessonAuthor,
         reliance::{self, LessonRecord},
         results::{FROM_CONVERSATION, FROM_CORRECTION, FROM_PAST_CASES, wording},
     },
@@ -198,7 +198,7 @@ impl Lessons {
         let Some(record) = self.first_teaching(bank, id, &standing)? else { return Ok(None) };
         let Claim::Taught { evidence, .. } = record.claim() else { return Ok(None) };
         let site = names.of(&record.author());
-        let (cause, from_run) = cause(evidence, self.ingest.library().writer(&record).unwrap_or(Writer::Unknown));
+        let (cause, from_run) = cause(evidence, self.ingest.library().writer(&record).unwrap_or(LessonAuthor::Unknown));
         Ok(Some(api::LessonOrigin {
             cause,
             from_run,
@@ -264,20 +264,20 @@ fn remedy(
 }
 
 /// What a lesson was learned from, and whether that is a run. No text of its author enters it.
-fn cause(evidence: &Evidence, writer: Writer<'_>) -> (String, bool) {
+fn cause(evidence: &Evidence, writer: LessonAuthor<'_>) -> (String, bool) {
     let has_run = evidence.attempts > 0 || evidence.run_digest.is_some();
     let (cause, from_run) = match evidence.judged_by.as_str() {
-        _ if writer == Writer::Import => ("an import", false),
-        _ if writer == Writer::Tidy => ("a tidy pass", false),
+        _ if writer == LessonAuthor::Import => ("an import", false),
+        _ if writer == LessonAuthor::Tidy => ("a tidy pass", false),
         FROM_CORRECTION if evidence.attempts <= 1 => ("a corrected run", true),
         FROM_PAST_CASES if evidence.attempts <= 1 => ("an imported case", true),
         FROM_CONVERSATION | "the user" => ("a conversation", true),
         reliance::FROM_VERDICT => ("a failed run", true),
-        _ if writer == Writer::Person && evidence.run_digest.is_none() => ("a person", false),
+        _ if writer == LessonAuthor::Person && evidence.run_digest.is_none() => ("a person", false),
         _ if !has_run => match writer {
-            Writer::Agent => ("an agent", false),
-            Writer::Model(_) => ("a model", false),
-            Writer::Extractor => ("the extractor", false),
+            LessonAuthor::Agent => ("an agent", false),
+            LessonAuthor::Model(_) => ("a model", false),
+            LessonAuthor::Extractor => ("the extractor", false),
             _ => ("an unknown source", false),
         },
         _ if evidence.attempts > 1 => return (format!("{} runs", evidence.attempts), true),

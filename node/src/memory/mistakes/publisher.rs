@@ -15,7 +15,7 @@ use crate::{
     activity::Pacer,
     api::ApiResult,
     memory::{Memory, Services},
-    recall::mistake_records::{Entry, Subject, to_claims},
+    recall::mistake_records::{Entry, EntrySubject, to_claims},
     timing,
 };
 
@@ -29,7 +29,7 @@ const MAX_REST: Duration = Duration::from_secs(30);
 #[derive(Default)]
 struct Publisher {
     /// What this process last published. By the records alone, two nodes with one key would correct each other forever.
-    sent: BTreeMap<(BankId, Subject), Entry>,
+    sent: BTreeMap<(BankId, EntrySubject), Entry>,
 }
 
 impl Memory {

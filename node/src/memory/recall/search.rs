@@ -10,7 +10,7 @@ use folklore_store::{
 
 use crate::{
     api::{EmptyReason, MAX_K, short_id},
-    recall::{Approvals, Eligibility, Status},
+    recall::{Approvals, CandidateStatus, Eligibility},
 };
 
 /// With at least this many hits, a second thread helps to check them for danger.
@@ -45,13 +45,13 @@ pub(super) struct Filtered {
 /// A match that no agent gets for this query.
 pub(super) struct Withheld {
     pub id: LessonId,
-    /// [`Status::Eligible`] for a fix that comes only at its own error.
-    status: Status,
+    /// [`CandidateStatus::Eligible`] for a fix that comes only at its own error.
+    status: CandidateStatus,
 }
 
 impl Withheld {
     pub fn is_stopped(&self) -> bool {
-        self.status == Status::Stopped
+        self.status == CandidateStatus::Stopped
     }
 
     /// An agent may read this, so it has neither the lesson's text nor the command that approves it.
@@ -59,13 +59,15 @@ impl Withheld {
         let id = self.id.to_string();
         let id = short_id(&id);
         let reason = match &self.status {
-            Status::Stopped => format!("its results have stopped it, as `folklore show {id}` explains"),
-            Status::Held(danger) => format!("it is held for a person's review, because it {danger}"),
-            Status::Untrusted => "it is disputed, or no trusted member backs it".to_owned(),
-            Status::Invalid | Status::Repeated => {
+            CandidateStatus::Stopped => format!("its results have stopped it, as `folklore show {id}` explains"),
+            CandidateStatus::Held(danger) => format!("it is held for a person's review, because it {danger}"),
+            CandidateStatus::Untrusted => "it is disputed, or no trusted member backs it".to_owned(),
+            CandidateStatus::Invalid | CandidateStatus::Repeated => {
                 "it has expired, has been replaced, or fixes no real error".to_owned()
             }
-            Status::Eligible => return format!("lesson {id} matches, but is unconfirmed and comes only at its error"),
+            CandidateStatus::Eligible => {
+                return format!("lesson {id} matches, but is unconfirmed and comes only at its error");
+            }
         };
         format!("lesson {id} matches, but no agent gets it: {reason}")
     }
@@ -115,9 +117,9 @@ impl Search<'_> {
         let status = self.eligibility.status_of(&id);
         let is_withheld = match self.reader {
             Reader::Agent => {
-                status != Status::Eligible || self.eligibility.waits_for_other_error(&hit.lesson, self.query)
+                status != CandidateStatus::Eligible || self.eligibility.waits_for_other_error(&hit.lesson, self.query)
             }
-            Reader::Person => status == Status::Stopped,
+            Reader::Person => status == CandidateStatus::Stopped,
         };
         if is_withheld { Some(Withheld { id, status }) } else { None }
     }

@@ -8,7 +8,7 @@ use crate::{
     api::{self, ApiError, ApiResult},
     banks::shards::all_shards,
     memory::Services,
-    precedents::{Agent, Period, SetAside},
+    precedents::{CaseAgent, Period, SetAside},
     recall::decisions::has_decisions,
 };
 
@@ -70,7 +70,7 @@ pub(super) fn has_grades(
     projects: &ProjectTags,
 ) -> ApiResult<bool> {
     let library = ingest.library();
-    let is_of_project = |agent: &Agent| agent.bank == bank.id && projects.contains(&agent.project);
+    let is_of_project = |agent: &CaseAgent| agent.bank == bank.id && projects.contains(&agent.project);
     if library.decisions(bank)?.rollbacks.in_force().iter().any(|period| projects.contains(&period.project))
         || !library.precedents.counted(&SetAside::default(), is_of_project).is_empty()
     {

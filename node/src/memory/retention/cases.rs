@@ -9,7 +9,7 @@ use super::Retention;
 use crate::{
     activity::Pacer,
     api::ApiResult,
-    precedents::{KeptCase, MAX_AGE, Origin},
+    precedents::{CaseOrigin, KeptPrecedent, MAX_AGE},
     timing,
 };
 
@@ -55,9 +55,9 @@ impl Retention {
         let now_ms = self.ingest.now_ms();
         let max_age = self.case_age();
         let conversation_age = precedents.conversation_age;
-        let is_expired = |case: &KeptCase| {
+        let is_expired = |case: &KeptPrecedent| {
             let age = Duration::from_millis(now_ms.saturating_sub(case.indexed.graded_ms));
-            let is_conversation = matches!(case.origin, Origin::Conversation { .. });
+            let is_conversation = matches!(case.origin, CaseOrigin::Conversation { .. });
             age >= max_age
                 || (is_conversation && conversation_age.is_some_and(|limit| age >= limit))
                 || banks.iter().all(|bank| bank.id != case.indexed.agent.bank)

@@ -14,7 +14,7 @@ use super::{Runs, lookup::name_to_store};
 use crate::{
     api::{self, ApiError, ApiResult, ErrorCode, ResumeRequest, ResumeResponse},
     banks::grade_questions::RunQuery,
-    conversations::{Conversations, Handover},
+    conversations::{ConversationHandover, Conversations},
     environment::Environment,
     memory::run_names::{self, Asker, continuation_id},
     privacy::sanitize::redacted,
@@ -99,7 +99,7 @@ impl Runs {
         Ok(Some(resumed))
     }
 
-    fn begin_continuation(&self, id: RunId, handover: &Handover) -> ApiResult<Lease> {
+    fn begin_continuation(&self, id: RunId, handover: &ConversationHandover) -> ApiResult<Lease> {
         let mut run = Run { steps: Vec::new(), ..handover.run.clone() };
         run.tidy();
         if run.task.is_empty() {
@@ -133,7 +133,7 @@ impl Runs {
     }
 
     /// Idempotent, so that the next `resume` completes an interrupted copy.
-    fn copy_steps(&self, lease: &Lease, handover: &Handover) -> ApiResult<()> {
+    fn copy_steps(&self, lease: &Lease, handover: &ConversationHandover) -> ApiResult<()> {
         let store = &self.banks.store;
         let now_ms = self.ingest.now_ms();
         for (n, step) in (1..).zip(&handover.run.steps) {

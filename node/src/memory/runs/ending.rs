@@ -5,7 +5,7 @@ use folklore_store::{
     run::{MAX_REASON_BYTES, Run, digest_hex, elide},
     storage::{
         bank::{BankInfo, Store},
-        runs::log::{Checkpoint, Ending, Lease, MAX_STEP_BYTES, RunError, RunInfo},
+        runs::log::{Checkpoint, EndOfRun, Lease, MAX_STEP_BYTES, RunError, RunInfo},
     },
 };
 
@@ -21,13 +21,13 @@ use crate::{
     },
     conversations::run_names::parse_digest,
     learning::{
-        ending::{FinishedRun, RunEnd, Tally, end_run},
+        ending::{FinishedRun, RunEnd, RunTally, end_run},
         ingest::{GradedRun, LiveCase},
         job_plan::{RunFacts, plan_jobs},
         live_run::{RunSetup, open_file_of},
         writer::CapturedRun,
     },
-    precedents::Origin,
+    precedents::CaseOrigin,
     privacy::{run_policy::recorded_name, sanitize::Redactions},
     recall::results::TrialRun,
     stats::run_ledger::RunKey,
@@ -43,7 +43,7 @@ struct Graded<'a> {
     info: Option<&'a RunInfo>,
     facts: RunFacts,
     /// Present at its first end.
-    end: Option<(&'a Ending, Tally)>,
+    end: Option<(&'a EndOfRun, RunTally)>,
     /// Whether the writer has not had this outcome.
     is_news: bool,
     /// Whether the writer's earlier reading has been taken back.
@@ -157,7 +157,7 @@ impl Runs {
         }
         self.lesson_writer.keep_feedback(&open_file_of(&info), bank, &run, &lease.name)?;
         let row = self.row_of(&info, request.outcome)?;
-        let tally = Tally { row, given: self.ingest.results().with_banks(&bank, &info.given) };
+        let tally = RunTally { row, given: self.ingest.results().with_banks(&bank, &info.given) };
         let library = self.ingest.library();
         let unrelated = library.ledger.unrelated(&TrialRun::of(&info).key);
         let facts =
@@ -170,7 +170,7 @@ impl Runs {
             redacted: redactions.report(),
             ..self.unchanged(&digest, &run)
         };
-        let ending = Ending { lease, state, outcome: request.outcome, digest };
+        let ending = EndOfRun { lease, state, outcome: request.outcome, digest };
         let end = Some((&ending, tally));
         self.conclude(
             Graded { bank, digest, run: &run, info: Some(&info), facts, end, is_news: true, is_unread: false },
@@ -238,7 +238,7 @@ impl Runs {
                 || self.ingest.library().precedents.is_in_use());
         let has_new_answer = (expected.is_some() || grade.replaces_corrections())
             && *expected != self.ingest.examples().of_run(&digest).expected;
-        let origin = Origin::Recorded { name: given_name(&response.name).to_owned() };
+        let origin = CaseOrigin::Recorded { name: given_name(&response.name).to_owned() };
         let live = LiveCase { origin, listing: setup.listing(), follows_exception: facts.follows_exception };
         let answers = has_answers.then(|| GradedRun::new(digest, run, run.outcome.status.into(), grade, live));
 

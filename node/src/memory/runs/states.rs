@@ -33,7 +33,7 @@ use super::{
 };
 use crate::{
     api::{self, ApiError, ApiResult, ErrorCode, MAX_STATE_ENTRY_BYTES},
-    banks::{blocking::Gate, engine::local_bank::is_local, service::Banks},
+    banks::{blocking::ThreadLimit, engine::local_bank::is_local, service::Banks},
     config::home::refuse_secret,
     learning::ingest::Ingest,
     recall::deliveries::Deliveries,
@@ -62,7 +62,7 @@ pub(crate) enum StateLogs {
 }
 
 /// Bounds the whole logs that reads have in memory.
-static LOADING: Gate = Gate::new(4);
+static LOADING: ThreadLimit = ThreadLimit::new(4);
 
 /// The newest reachable copy of a log.
 struct Log {

@@ -13,7 +13,7 @@ use crate::{
     privacy::sanitize::{Redactions, is_masked_form, mask_pending_script},
     recall::results::TrialRun,
     scope::Host,
-    stats::errors::Source,
+    stats::errors::ErrorSource,
 };
 
 impl Runs {
@@ -62,7 +62,7 @@ impl Runs {
 
     /// Counts a step's error, and notes the hosts that redaction has taken out of it.
     fn count_step(&self, run: &mut LiveRun<'_>, info: &RunInfo, given: &Step, step: &Step) -> ApiResult<()> {
-        self.ingest.usage().stepped(info.bank, Source::Run, &info.task_key, &step.action, &step.observation);
+        self.ingest.usage().stepped(info.bank, ErrorSource::Run, &info.task_key, &step.action, &step.observation);
         if !step.is_call() {
             return Ok(());
         }

@@ -9,7 +9,7 @@ use super::{Threads, bad_cursor, page_size, parse_id, parse_ids};
 use crate::{
     api::{self, ApiError, ApiResult},
     banks::{
-        blocking::Gate,
+        blocking::ThreadLimit,
         threads::{LogError, Space, ThreadLog},
     },
     memory::runs::StateLogs,
@@ -20,7 +20,7 @@ const PAGE_BYTES: usize = 4 << 20;
 const MAX_TIPS: usize = 100;
 
 /// Bounds the pages that are being put together.
-static ASSEMBLING: Gate = Gate::new(8);
+static ASSEMBLING: ThreadLimit = ThreadLimit::new(8);
 
 impl Threads {
     pub fn read(&self, request: &api::ReadThreadRequest) -> ApiResult<api::ThreadPage> {

@@ -11,7 +11,7 @@ use crate::{
         blocking::wait,
         engine::decode_reply,
         run_copies::await_first_sync,
-        run_questions::Question,
+        run_questions::RunQuestion,
         threads::{LastEntry, LogError, Space},
     },
     timing,
@@ -52,7 +52,7 @@ impl Threads {
         }
         let shared = Space::shared(bank.id);
         let digest = store.lock(key).with(shared, |log| Ok::<_, LogError>(log.index().summary().digest))?;
-        let question = Question::Thread { key: key.clone(), digest };
+        let question = RunQuestion::Thread { key: key.clone(), digest };
         let replies = wait(engine.survey(bank.id, &question, SURVEY_TIMEOUT_MS))?.replies;
         members.retain(|(id, contact)| *contact != Contact::Stopped && replies.iter().all(|it| it.member != *id));
         let has_all = self.await_entries(target, replies.iter().filter_map(decode_reply).collect())?;

@@ -20,7 +20,7 @@ use crate::{
     learning::{
         induction::answer,
         ingest::upload,
-        worker::{Induction, Plan, Priority, QuestionError, ask_directly},
+        worker::{Induction, InductionPlan, Priority, QuestionError, ask_directly},
     },
     privacy::sanitize::brief,
 };
@@ -39,7 +39,7 @@ pub(super) struct Question {
 
 impl Question {
     pub fn ask(induction: &Arc<Induction>, request: &TidyRequest, pass: &Pass<'_>, survey: &Survey) -> ApiResult<Self> {
-        let settings = Plan::of(&induction.configured).map_err(|reason| {
+        let settings = InductionPlan::of(&induction.configured).map_err(|reason| {
             ApiError::bad_request(format!("no model is configured ({reason}): let your agent run 'folklore tidy'"))
         })?;
         if pass.checkout.as_ref().is_some_and(|project| project.opted_out) {

@@ -20,7 +20,7 @@ const PERSONAL_FILE_TAG: &str = "from:CLAUDE.local.md";
 
 /// Where a lesson or a run came from.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Source {
+pub(crate) enum LessonSource {
     /// A personal lesson or note, an excluded folder, or a conversation that worked in several projects.
     Private,
     /// The project with these tags, the main one first. A fork has the original's main tag, and then its own.
@@ -37,7 +37,7 @@ pub(crate) enum Readers {
     Team(Vec<Vec<String>>),
     /// The members of a private bank that is tied to no project.
     Members,
-    /// Anyone. A lesson goes there as [`public::Writer::publishes`] makes it.
+    /// Anyone. A lesson goes there as [`public::PublicRole::publishes`] makes it.
     Public,
 }
 
@@ -50,12 +50,12 @@ pub(crate) enum Withheld {
 
 impl Readers {
     /// Whether these readers may get a lesson that the user sends their way.
-    pub fn admit(&self, source: &Source) -> Result<(), Withheld> {
+    pub fn admit(&self, source: &LessonSource) -> Result<(), Withheld> {
         match (self, source) {
-            (Self::ThisNode, _) | (_, Source::Unknown) => Ok(()),
-            (_, Source::Private) => Err(Withheld::Private),
-            (Self::Members | Self::Public, Source::Project(_)) => Ok(()),
-            (Self::Team(projects), Source::Project(tags)) => {
+            (Self::ThisNode, _) | (_, LessonSource::Unknown) => Ok(()),
+            (_, LessonSource::Private) => Err(Withheld::Private),
+            (Self::Members | Self::Public, LessonSource::Project(_)) => Ok(()),
+            (Self::Team(projects), LessonSource::Project(tags)) => {
                 // All tags must be the team's, because a private fork shares its main tag with the original.
                 let is_theirs = projects.iter().any(|project| tags.iter().all(|tag| project.contains(tag)));
                 if is_theirs { Ok(()) } else { Err(Withheld::OtherProject) }
@@ -72,7 +72,7 @@ impl Readers {
     }
 }
 
-impl Source {
+impl LessonSource {
     pub fn of_project(project: &Project) -> Self {
         if project.opted_out { Self::Private } else { Self::Project(project.tags()) }
     }
@@ -144,7 +144,7 @@ mod tests {
             ("project:shop scope:personal", Readers::ThisNode, Err(Withheld::Private)),
             ("project:shop origin:private", Readers::Members, Err(Withheld::Private)),
         ] {
-            assert_eq!(team.admit(&Source::of_stored_tags(&tags(lesson), &stored_for)), verdict, "{lesson}");
+            assert_eq!(team.admit(&LessonSource::of_stored_tags(&tags(lesson), &stored_for)), verdict, "{lesson}");
         }
     }
 }

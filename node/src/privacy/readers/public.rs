@@ -18,12 +18,12 @@ const MIN_INFIX_CHARS: usize = 5;
 
 /// This node's part in a public bank.
 #[derive(Clone, Copy, PartialEq)]
-pub(crate) enum Writer {
+pub(crate) enum PublicRole {
     Curator,
     Contributor,
 }
 
-impl Writer {
+impl PublicRole {
     /// A lesson as the bank gets it. What a curator types or imports is published on purpose, and so keeps its words.
     pub fn publishes(self, draft: LessonDraft, evidence: &Evidence) -> LessonDraft {
         let is_by_person = !is_automatic(evidence) && evidence.agent != SHELL_AGENT;

@@ -8,7 +8,7 @@ use super::{
     placeholder, routine,
     scan::{Syntax, is_labelled_id, scan},
     shape::is_wording,
-    span::{Reason, Span},
+    span::{PrivacyReason, Span},
     tool_form::has_form_of_tool,
 };
 
@@ -25,7 +25,7 @@ pub(crate) fn is_automatic(evidence: &Evidence) -> bool {
 /// The reason for each private value in a stored lesson.
 ///
 /// Values are withheld only from automatic lessons and from notes, so any other lesson has none to report.
-pub(crate) fn private_values_of(lesson: &LessonDraft, is_automatic_or_note: bool) -> Vec<Reason> {
+pub(crate) fn private_values_of(lesson: &LessonDraft, is_automatic_or_note: bool) -> Vec<PrivacyReason> {
     if lesson.class().is_routine() {
         return private_values_of(&routine::in_words(lesson), is_automatic_or_note);
     }
@@ -43,18 +43,18 @@ pub(crate) fn private_values_of(lesson: &LessonDraft, is_automatic_or_note: bool
 }
 
 /// The reason for each private value in one field of a lesson. The lesson's `content` may label a value as an id.
-fn private_values(text: &str, content: &str, is_tracked: bool) -> Vec<Reason> {
+fn private_values(text: &str, content: &str, is_tracked: bool) -> Vec<PrivacyReason> {
     let text = placeholder::replace_all(text, "<>");
     let is_supplied = |span: &Span| {
         let value = span.value(&text);
-        if is_tracked && (span.reason != Reason::Credential || is_wording(value) || has_form_of_tool(value)) {
+        if is_tracked && (span.reason != PrivacyReason::Credential || is_wording(value) || has_form_of_tool(value)) {
             return false;
         }
         // An id in a quoted error is opaque too, but it is not a supplied value.
-        let is_bare_id = span.reason == Reason::Opaque
+        let is_bare_id = span.reason == PrivacyReason::Opaque
             && span.name.is_empty()
             && value.bytes().all(|b| b.is_ascii_hexdigit() || b == b'-');
-        let is_labelled = span.reason != Reason::Credential
+        let is_labelled = span.reason != PrivacyReason::Credential
             && content.match_indices(value).any(|(at, _)| is_labelled_id(&content[..at], value));
         !value.contains("<>") && !is_labelled && !is_bare_id
     };

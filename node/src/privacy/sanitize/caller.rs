@@ -27,7 +27,7 @@ use super::{
     script::fold,
     sentence::tokens,
     sources::Sources,
-    span::{Reason, Span, is_within},
+    span::{PrivacyReason, Span, is_within},
     text::{range_in, unescape},
     tool_names::ToolNames,
     vocabulary::Vocabulary,
@@ -402,5 +402,5 @@ fn joined(text: &str, mut ranges: Vec<Range<usize>>) -> Vec<Span> {
         }
         is_adjacent
     });
-    ranges.into_iter().map(|range| Span::new(range, "", Reason::Unfamiliar)).collect()
+    ranges.into_iter().map(|range| Span::new(range, "", PrivacyReason::Unfamiliar)).collect()
 }

@@ -7,7 +7,7 @@
 //! 3. The private values that [`scan()`] finds become markers. This is called masking, and it is idempotent.
 //!
 //! Each event is treated by itself, because a hook that finds no daemon has no other event. A merely
-//! [unfamiliar](Reason::Unfamiliar) value stays: an earlier error may have proposed it, which only the lesson's
+//! [unfamiliar](PrivacyReason::Unfamiliar) value stays: an earlier error may have proposed it, which only the lesson's
 //! [`Supplied`](super::Supplied) can tell.
 
 use std::collections::BTreeMap;
@@ -26,7 +26,7 @@ use super::{
     placeholder, render,
     scan::{Syntax, credential_patterns, scan},
     shape::Shape,
-    span::{Reason, Span, disjoint},
+    span::{PrivacyReason, Span, disjoint},
     steps::proposals,
     strictness::Strictness,
     text::unescape,
@@ -128,7 +128,7 @@ fn mark_credential(value: &str, echoes: &mut BTreeMap<String, String>) -> Option
 }
 
 /// Masks a user's prompt, and returns why each value was masked.
-pub(crate) fn mask_prompt(text: &mut String) -> Vec<Reason> {
+pub(crate) fn mask_prompt(text: &mut String) -> Vec<PrivacyReason> {
     let spans = private_spans(text, Syntax::Prose);
     mask(text, &spans)
 }
@@ -139,13 +139,13 @@ pub(crate) fn mask_message(text: &mut String, strictness: Strictness) {
     spans.retain(|span| strictness.removes(span.reason, span.value(text), text));
     if strictness == Strictness::Identifiers {
         // The writer needs to see how a right answer formats a number. Its lesson still loses the number.
-        spans.retain(|span| span.reason != Reason::LongNumber);
+        spans.retain(|span| span.reason != PrivacyReason::LongNumber);
     }
     mask(text, &spans);
 }
 
 /// Masks a tool call and its output, and returns why each value was masked.
-pub(crate) fn mask_step(action: &mut String, output: &mut String) -> Vec<Reason> {
+pub(crate) fn mask_step(action: &mut String, output: &mut String) -> Vec<PrivacyReason> {
     let given = private_spans(action, Syntax::Command);
     let shown = output_spans(output, action, &given);
     [mask(action, &given), mask(output, &shown)].concat()
@@ -158,7 +158,7 @@ pub(crate) fn mask_step(action: &mut String, output: &mut String) -> Vec<Reason>
 fn output_spans(output: &str, action: &str, given: &[Span]) -> Vec<Span> {
     let is_secret = |span: &Span| {
         let is_assigned = output[..span.range.start].trim_end_matches(['"', '\'']).ends_with('=');
-        (span.reason == Reason::Credential || is_assigned) && Shape::of(span.value(output)) == Shape::Opaque
+        (span.reason == PrivacyReason::Credential || is_assigned) && Shape::of(span.value(output)) == Shape::Opaque
     };
     let (mut certain, mut doubtful): (Vec<_>, Vec<_>) =
         private_spans(output, Syntax::Prose).into_iter().partition(is_secret);
@@ -171,7 +171,7 @@ fn output_spans(output: &str, action: &str, given: &[Span]) -> Vec<Span> {
         match Shape::of(value) {
             Shape::Common => {}
             Shape::Opaque => certain.extend(echoes),
-            _ if span.reason == Reason::Credential => certain.extend(echoes),
+            _ if span.reason == PrivacyReason::Credential => certain.extend(echoes),
             _ => doubtful.extend(echoes),
         }
     }
@@ -179,7 +179,7 @@ fn output_spans(output: &str, action: &str, given: &[Span]) -> Vec<Span> {
         return Vec::new();
     }
     let proposed: Vec<&str> = proposals(output).filter(|word| !action.contains(word)).collect();
-    let is_private = |span: &Span| span.reason == Reason::Credential || !proposed.contains(&span.value(output));
+    let is_private = |span: &Span| span.reason == PrivacyReason::Credential || !proposed.contains(&span.value(output));
     certain.retain(is_private);
     doubtful.retain(is_private);
     with_same_tags(output, disjoint(certain), &doubtful)
@@ -214,11 +214,11 @@ fn with_same_tags(output: &str, mut accepted: Vec<Span>, doubtful: &[Span]) -> V
 
 fn private_spans(text: &str, syntax: Syntax) -> Vec<Span> {
     let mut spans = scan(text, syntax, false);
-    spans.retain(|span| span.reason != Reason::Unfamiliar && !marker::is_marker(span.value(text)));
+    spans.retain(|span| span.reason != PrivacyReason::Unfamiliar && !marker::is_marker(span.value(text)));
     spans
 }
 
-fn mask(text: &mut String, spans: &[Span]) -> Vec<Reason> {
+fn mask(text: &mut String, spans: &[Span]) -> Vec<PrivacyReason> {
     if !spans.is_empty() {
         *text = render::markers(text, spans);
     }

@@ -8,7 +8,7 @@ use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
-use super::span::{Reason, Span};
+use super::span::{PrivacyReason, Span};
 
 const WORD: &str = "redacted";
 const DIGITS: usize = 12;
@@ -62,7 +62,7 @@ pub(crate) fn id_markers(text: &str) -> impl Iterator<Item = &str> {
 
 /// A span for each marker that [`find`] finds.
 pub(super) fn spans(text: &str) -> impl Iterator<Item = Span> {
-    find(text).map(|range| Span::new(range, "", Reason::Opaque))
+    find(text).map(|range| Span::new(range, "", PrivacyReason::Opaque))
 }
 
 /// The markers in `text`, including those that truncation has cut short.

@@ -12,7 +12,7 @@ use super::{
     names::{mentions_credential, mentions_login},
     scan::{Syntax, credential_patterns, scan},
     sentence::{MAX_ACRONYM_BYTES, tokens},
-    span::Reason,
+    span::PrivacyReason,
     terms::is_term,
     words::{among, is_digits, pieces, segments},
 };
@@ -114,7 +114,8 @@ fn credentials_in(prompt: &str) -> Vec<&str> {
     let sentences = prompt.lines().flat_map(|line| line.split(". "));
     for sentence in sentences.filter(|sentence| mentions_credential(sentence) || mentions_login(sentence)) {
         let spans = scan(sentence, Syntax::Prose, false).into_iter().chain(credential_patterns(sentence));
-        credentials.extend(spans.filter(|span| span.reason == Reason::Credential).map(|span| span.value(sentence)));
+        credentials
+            .extend(spans.filter(|span| span.reason == PrivacyReason::Credential).map(|span| span.value(sentence)));
     }
     credentials
 }

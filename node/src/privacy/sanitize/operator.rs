@@ -21,7 +21,7 @@ use super::{
     numbered_labels::NumberedLabels,
     reference, render,
     scan::{Syntax, credential_patterns, scan},
-    span::{Reason, Span},
+    span::{PrivacyReason, Span},
     text::head,
     word_ranges::{proper_names, word_ranges},
     words::{pieces, segments},
@@ -41,7 +41,8 @@ const SETTLED_CONVERSATIONS: u32 = 100;
 /// The system prompt, the tool definitions and the agent's name of a conversation.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
-pub(crate) struct OperatorText {
+#[schemars(rename = "OperatorText")]
+pub(crate) struct PromptAndTools {
     /// The text of the system prompt.
     prompt: String,
     /// The definition of each tool, as JSON.
@@ -54,7 +55,7 @@ pub(crate) struct OperatorText {
     agent_name: Option<String>,
 }
 
-impl OperatorText {
+impl PromptAndTools {
     /// Keeps as much as the daemon reads. `None` if there is nothing.
     pub fn new<'t>(prompt: &str, tools: impl Iterator<Item = &'t str>) -> Option<Self> {
         let tools: Vec<String> = within_limit(tools).map(str::to_owned).collect();
@@ -147,7 +148,7 @@ fn within_limit<'t>(texts: impl Iterator<Item = &'t str>) -> impl Iterator<Item 
     })
 }
 
-/// The [`OperatorText`] of a bank's recent conversations.
+/// The [`PromptAndTools`] of a bank's recent conversations.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Operator {
     tools: BTreeMap<String, Tool>,
@@ -220,7 +221,7 @@ fn lower_words(text: &str) -> impl Iterator<Item = String> {
 
 impl Operator {
     /// Notes the text of one more conversation.
-    pub fn note(&mut self, text: &OperatorText) {
+    pub fn note(&mut self, text: &PromptAndTools) {
         if self.tools.values().map(|tool| tool.latest.len()).sum::<usize>() > MAX_KEPT_BYTES {
             self.tools.clear();
         }
@@ -247,13 +248,13 @@ impl Operator {
     }
 
     /// Notes the credentials in a system prompt, for [`Self::mask_secrets`].
-    pub fn note_secrets(&mut self, text: &OperatorText) {
+    pub fn note_secrets(&mut self, text: &PromptAndTools) {
         let prompt = head(&text.prompt, MAX_TEXT_BYTES);
         if !self.scanned.insert(Fingerprint::of(prompt)) {
             return;
         }
         let spans = scan(prompt, Syntax::Prose, false).into_iter().chain(credential_patterns(prompt));
-        let values = spans.filter(|span| span.reason == Reason::Credential).map(|span| span.value(prompt));
+        let values = spans.filter(|span| span.reason == PrivacyReason::Credential).map(|span| span.value(prompt));
         for value in values.filter(|value| !value.is_empty()) {
             self.secrets.retain(|known| known != value);
             self.secrets.push(value.to_owned());
@@ -388,7 +389,7 @@ impl Operator {
 
     /// Divides a span of `text` into references for the words that a system prompt has, and spans for the others.
     pub(super) fn with_references(&self, text: &str, span: Span) -> Vec<Span> {
-        if span.reason != Reason::Unfamiliar || self.sentences.is_empty() {
+        if span.reason != PrivacyReason::Unfamiliar || self.sentences.is_empty() {
             return vec![span];
         }
         let value = span.value(text);

@@ -4,7 +4,7 @@ use super::{
     marker::{self, Fingerprint},
     placeholder, reference,
     shape::Shape,
-    span::{Reason, Span, disjoint},
+    span::{PrivacyReason, Span, disjoint},
     text::unescape,
     words::pieces,
 };
@@ -16,7 +16,7 @@ const MAX_NAME_BYTES: usize = 32;
 pub(super) fn markers(text: &str, spans: &[Span]) -> String {
     replace(text, spans, |span| {
         let fingerprint = Fingerprint::of(&unescape(span.value(text)));
-        if span.reason == Reason::Credential { fingerprint.credential_marker() } else { fingerprint.id_marker() }
+        if span.reason == PrivacyReason::Credential { fingerprint.credential_marker() } else { fingerprint.id_marker() }
     })
 }
 
@@ -38,7 +38,8 @@ pub(crate) fn replace_value(text: &str, value: &str, with: &str) -> String {
         !text[..span.range.start].ends_with(is_word) && !text[span.range.end..].starts_with(is_word)
     };
     let found = [value, &quoted[1..quoted.len() - 1]].into_iter().flat_map(|spelling| text.match_indices(spelling));
-    let spans = found.map(|(at, found)| Span::new(at..at + found.len(), "", Reason::Credential)).filter(is_whole);
+    let spans =
+        found.map(|(at, found)| Span::new(at..at + found.len(), "", PrivacyReason::Credential)).filter(is_whole);
     replace(text, &disjoint(spans.collect()), |_| with.to_owned())
 }
 

@@ -12,7 +12,7 @@ use folklore_protocol::{
     canonical::{Lines, normalise},
 };
 
-pub(crate) use self::lexer::{Kind, SUBSTITUTION, Token, tokens};
+pub(crate) use self::lexer::{JsToken, JsTokenKind, SUBSTITUTION, tokens};
 use super::words::{among, is_digits, pieces};
 
 /// A text with fewer bytes of letters and digits is a separator or a format.
@@ -68,13 +68,15 @@ pub(crate) fn wordings(code: &str) -> Vec<Wording> {
     let tokens = tokens(code);
     let mut found = Vec::new();
     for (position, token) in tokens.iter().enumerate() {
-        let is_local = token.kind == Kind::Name && !is_property(&tokens, position);
+        let is_local = token.kind == JsTokenKind::Name && !is_property(&tokens, position);
         let text = match token.kind {
-            Kind::String => ALPHABETS.iter().fold(token.text.clone(), |text, alphabet| text.replace(alphabet, "")),
-            Kind::Pattern | Kind::Comment => token.text.clone(),
-            Kind::Name => chosen_name(&token.text, is_local),
-            Kind::Number if may_be_id(&token.text) => token.text.clone(),
-            Kind::Number | Kind::Sign => continue,
+            JsTokenKind::String => {
+                ALPHABETS.iter().fold(token.text.clone(), |text, alphabet| text.replace(alphabet, ""))
+            }
+            JsTokenKind::Pattern | JsTokenKind::Comment => token.text.clone(),
+            JsTokenKind::Name => chosen_name(&token.text, is_local),
+            JsTokenKind::Number if may_be_id(&token.text) => token.text.clone(),
+            JsTokenKind::Number | JsTokenKind::Sign => continue,
         };
         // An escape may stand for an invisible character, which would hide a word from the guards.
         let text = normalise(&text, Lines::Many);
@@ -86,7 +88,7 @@ pub(crate) fn wordings(code: &str) -> Vec<Wording> {
     found
 }
 
-fn is_property(tokens: &[Token], position: usize) -> bool {
+fn is_property(tokens: &[JsToken], position: usize) -> bool {
     let is_member = match &tokens[..position] {
         [.., before, last] => last.is(".") && !before.is("."),
         _ => false,

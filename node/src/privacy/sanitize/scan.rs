@@ -28,7 +28,7 @@ pub(super) use self::{
     identifiers::{is_labelled_id, public_ids},
 };
 use super::{
-    span::{Reason, Span, disjoint},
+    span::{PrivacyReason, Span, disjoint},
     text::unescape_with_offsets,
     tool_form::is_given_as_tool,
 };
@@ -90,7 +90,7 @@ fn apply_rules(text: &str, syntax: Syntax, is_wary: bool) -> Vec<Span> {
 /// The credentials that the patterns find in `text`, in order and disjoint. Each is named after its rule.
 pub(super) fn credential_patterns(text: &str) -> Vec<Span> {
     let found = redact::scan(text, Classes::CREDENTIAL);
-    found.into_iter().map(|span| Span::new(span.range, span.rule, Reason::Credential)).collect()
+    found.into_iter().map(|span| Span::new(span.range, span.rule, PrivacyReason::Credential)).collect()
 }
 
 #[cfg(test)]

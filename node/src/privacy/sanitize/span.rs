@@ -6,7 +6,7 @@ use folklore_store::redact::Class;
 
 /// Why a value is private. The variants are in order of confidence, the most certain first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Reason {
+pub(crate) enum PrivacyReason {
     /// It is given as a credential.
     Credential,
     /// It looks generated or made hard to guess.
@@ -17,7 +17,7 @@ pub(crate) enum Reason {
     Unfamiliar,
 }
 
-impl Reason {
+impl PrivacyReason {
     /// The class of data that the value probably belongs to. An unfamiliar value has none.
     pub fn class(self) -> Option<Class> {
         match self {
@@ -34,11 +34,11 @@ pub(super) struct Span {
     pub range: Range<usize>,
     /// The variable, option or field that the value was given for. It may be empty.
     pub name: String,
-    pub reason: Reason,
+    pub reason: PrivacyReason,
 }
 
 impl Span {
-    pub fn new(range: Range<usize>, name: &str, reason: Reason) -> Self {
+    pub fn new(range: Range<usize>, name: &str, reason: PrivacyReason) -> Self {
         Self { range, name: name.to_owned(), reason }
     }
 
@@ -60,7 +60,10 @@ pub(super) fn disjoint(mut spans: Vec<Span>) -> Vec<Span> {
         if next.range.start >= kept.range.end {
             return false;
         }
-        if kept.reason == Reason::Unfamiliar && next.reason == Reason::Credential && next.range.end < kept.range.end {
+        if kept.reason == PrivacyReason::Unfamiliar
+            && next.reason == PrivacyReason::Credential
+            && next.range.end < kept.range.end
+        {
             // A connection string is unfamiliar only because of the password in it.
             *kept = next.clone();
         } else {

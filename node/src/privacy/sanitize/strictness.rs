@@ -1,6 +1,6 @@
 //! How much a lesson loses. The owner of its bank decides that, or a person who has read the lesson.
 
-use super::{marker, names::mentions_credential, shape::is_decorated, span::Reason};
+use super::{marker, names::mentions_credential, shape::is_decorated, span::PrivacyReason};
 
 /// A key or a token has at least this many characters. A shorter generated value is more often a code.
 pub(super) const MIN_KEY_BYTES: usize = 16;
@@ -26,8 +26,8 @@ impl Strictness {
     }
 
     /// Whether a `value` of `text` must go, if it was found for this `reason`.
-    pub(super) fn removes(self, reason: Reason, value: &str, text: &str) -> bool {
-        if reason == Reason::Credential || marker::find(value).next().is_some() {
+    pub(super) fn removes(self, reason: PrivacyReason, value: &str, text: &str) -> bool {
+        if reason == PrivacyReason::Credential || marker::find(value).next().is_some() {
             return true;
         }
         match self {
@@ -36,7 +36,7 @@ impl Strictness {
                 let sentences = text.lines().flat_map(|line| line.split(". "));
                 let is_near_credential = || sentences.filter(|it| it.contains(value)).any(mentions_credential);
                 let may_be_secret = || value.len() >= MIN_KEY_BYTES || is_decorated(value) || is_near_credential();
-                reason == Reason::Opaque && may_be_secret()
+                reason == PrivacyReason::Opaque && may_be_secret()
             }
             Self::Approved => false,
         }

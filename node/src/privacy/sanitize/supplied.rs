@@ -34,7 +34,7 @@ use super::{
     scan::{Syntax, public_ids, scan, tool_operands},
     shape::{is_plain, is_wording},
     sources::Sources,
-    span::{Reason, Span},
+    span::{PrivacyReason, Span},
     steps::{proposals, reads_manual},
     strictness::Strictness,
     text::unescape,
@@ -90,7 +90,7 @@ impl Supplied {
     /// The credentials that an imported note states. Another passage may repeat one without its context.
     pub fn of_note(text: &str, subject: NoteSubject) -> Self {
         let mut supplied = Self::default();
-        supplied.note(text, Syntax::Prose, false, Reason::Credential);
+        supplied.note(text, Syntax::Prose, false, PrivacyReason::Credential);
         supplied.context_mut().note = Some(subject);
         supplied
     }
@@ -142,7 +142,7 @@ impl Supplied {
 
     /// Reads the correction of the work that was read before.
     pub fn read_correction(&mut self, caller: Caller, correction: &str) {
-        for value in self.note(correction, Syntax::Prose, false, Reason::Unfamiliar) {
+        for value in self.note(correction, Syntax::Prose, false, PrivacyReason::Unfamiliar) {
             self.context_mut().commanded.remove(&value);
         }
         if !self.context.caller.has_caller {
@@ -280,15 +280,15 @@ impl Supplied {
             let sources = Arc::make_mut(&mut self.context_mut().vocabulary_sources);
             sources.add_run(task, steps.iter().copied().cloned());
         }
-        self.note(task, Syntax::Prose, false, Reason::Unfamiliar);
+        self.note(task, Syntax::Prose, false, PrivacyReason::Unfamiliar);
         let mut failed_login: Option<FailedLogin<'_>> = None;
         for step @ Step { action, observation, .. } in steps {
             if !step.is_call() {
-                self.note(observation, Syntax::Prose, false, Reason::Unfamiliar);
+                self.note(observation, Syntax::Prose, false, PrivacyReason::Unfamiliar);
                 continue;
             }
             let is_wary = failed_login.as_ref().is_some_and(|login| login.may_be_answered_by(action));
-            let given = self.note(action, Syntax::Command, is_wary, Reason::Unfamiliar);
+            let given = self.note(action, Syntax::Command, is_wary, PrivacyReason::Unfamiliar);
             if is_local_work(action) {
                 self.context_mut().commanded.extend(&given);
             }
@@ -297,7 +297,7 @@ impl Supplied {
             }
             self.learn_harmless(step);
             failed_login = FailedLogin::after(failed_login, step);
-            self.note(observation, Syntax::Prose, false, Reason::Credential);
+            self.note(observation, Syntax::Prose, false, PrivacyReason::Credential);
         }
     }
 
@@ -316,7 +316,7 @@ impl Supplied {
             self.context_mut().proposed.extend(proposals(observation).map(Fingerprint::of));
         } else {
             // A manual shows the unfamiliar values in it to be harmless. An error that quotes a setting does not.
-            quoted.retain(|span| span.reason != Reason::Unfamiliar);
+            quoted.retain(|span| span.reason != PrivacyReason::Unfamiliar);
         }
         self.context_mut()
             .familiar
@@ -324,7 +324,7 @@ impl Supplied {
     }
 
     /// Remembers the private values of `text` whose reason is at least as certain as `floor`, and returns them.
-    fn note(&mut self, text: &str, syntax: Syntax, is_wary: bool, floor: Reason) -> Vec<Fingerprint> {
+    fn note(&mut self, text: &str, syntax: Syntax, is_wary: bool, floor: PrivacyReason) -> Vec<Fingerprint> {
         let mut noted = Vec::new();
         // A marker also counts inside a longer value.
         for span in scan(text, syntax, is_wary).into_iter().chain(marker::spans(text)) {
@@ -334,7 +334,7 @@ impl Supplied {
                 continue;
             }
             let fingerprint = Fingerprint::of(&value);
-            if span.reason == Reason::Credential || marker::is_credential(&value) {
+            if span.reason == PrivacyReason::Credential || marker::is_credential(&value) {
                 self.values.credentials.insert(fingerprint);
                 self.values.suspected.remove(&fingerprint);
             }
@@ -348,7 +348,7 @@ impl Supplied {
     }
 
     /// Whether the work shows a value to be harmless although its name and shape do not.
-    fn is_harmless(&self, value: &str, reason: Reason) -> bool {
+    fn is_harmless(&self, value: &str, reason: PrivacyReason) -> bool {
         let is_familiar = |segment: &str| {
             let is_known = |piece: &&str| self.context.familiar.contains(&piece.to_lowercase());
             is_plain(segment)
@@ -357,10 +357,10 @@ impl Supplied {
         };
         let is_proposed = self.context.proposed.contains(&Fingerprint::of(value));
         match reason {
-            Reason::Credential => false,
+            PrivacyReason::Credential => false,
             _ if self.context.tracked.contains(value) => true,
-            Reason::Opaque | Reason::LongNumber => is_proposed,
-            Reason::Unfamiliar => {
+            PrivacyReason::Opaque | PrivacyReason::LongNumber => is_proposed,
+            PrivacyReason::Unfamiliar => {
                 let is_named = segments(value).any(|it| !is_plain(it)) && segments(value).all(is_familiar);
                 let caller = &self.context.caller;
                 let is_applications = caller.operator.defines_all(value) || caller.vocabulary.has(value);
@@ -380,6 +380,6 @@ impl Supplied {
         let name = |value| self.values.names.get(&Fingerprint::of(value)).map_or("", String::as_str);
         // A value may have been remembered before the user exempted it.
         let found = self.values.find(text).into_iter().filter(|(_, value)| !Allow::in_force().has(value));
-        found.map(|(range, value)| Span::new(range, name(value), Reason::Credential)).collect()
+        found.map(|(range, value)| Span::new(range, name(value), PrivacyReason::Credential)).collect()
     }
 }

@@ -1,7 +1,7 @@
 //! Tests the scan, its renderers and the stages of a conversation's redaction. All secrets are made up.
 
 use super::{
-    Reason::{Credential, LongNumber, Unfamiliar},
+    PrivacyReason::{Credential, LongNumber, Unfamiliar},
     marker::Fingerprint,
     redact_prompt, redact_step, render,
     scan::{

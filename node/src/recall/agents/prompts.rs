@@ -24,7 +24,7 @@ use super::{
 };
 use crate::{
     config::private_files::FileError,
-    privacy::sanitize::OperatorText,
+    privacy::sanitize::PromptAndTools,
     recall::kind_of_work::{MAX_WORK_TAGS, description, has_prompt, have_other_tools, plain_words, tools_sketch},
     stats::counts_file::{CountsFile, short_hash},
 };
@@ -107,7 +107,7 @@ impl KnownPrompts {
     }
 
     /// Notes a run's prompt, and returns the descriptions of its agent: its own, its first, and then its latest.
-    pub fn note(&self, operator: &OperatorText, run: &str, now_ms: u64) -> Vec<String> {
+    pub fn note(&self, operator: &PromptAndTools, run: &str, now_ms: u64) -> Vec<String> {
         let tools = operator.tool_names();
         let Some(tag) = description(plain_words(operator.prompt()), &tools) else { return Vec::new() };
         let words = words_by_clause(operator.prompt());
@@ -360,7 +360,7 @@ mod tests {
 
     fn note(known: &KnownPrompts, prompt: &str, tools: &str, run: &str) -> Vec<String> {
         let tools = Vec::from_iter(tools.split_whitespace().map(|name| format!(r#"{{"name":"{name}"}}"#)));
-        known.note(&OperatorText::new(prompt, tools.iter().map(String::as_str)).unwrap(), run, 1)
+        known.note(&PromptAndTools::new(prompt, tools.iter().map(String::as_str)).unwrap(), run, 1)
     }
 
     /// Whether the second agent, a prompt and a tool, gets the first one's tag.
@@ -417,7 +417,7 @@ mod tests {
         let mut tags = Vec::new();
         for (number, (job, minute)) in (0_u64..).zip(runs) {
             let operator =
-                OperatorText::new(&format!("{}{job}", paragraph("polite")), [r#"{"name":"find"}"#].into_iter())
+                PromptAndTools::new(&format!("{}{job}", paragraph("polite")), [r#"{"name":"find"}"#].into_iter())
                     .unwrap();
             tags.push(known.note(&operator, &number.to_string(), minute * 60_000 + number));
         }

@@ -9,7 +9,7 @@ use folklore_store::lesson_class::Classified;
 use super::{Approvals, HeldLesson};
 use crate::{
     api::ApiResult,
-    recall::{authorship::Writer, danger::Danger, rules::evidence_in, shown::shown_text},
+    recall::{authorship::LessonAuthor, danger::Danger, rules::evidence_in, shown::shown_text},
 };
 
 /// Where a routine that this site has not written comes from.
@@ -70,7 +70,7 @@ impl Approvals {
             is_public |= bank.is_public();
             for evidence in self.own_evidence(&bank.id, lesson, standing) {
                 // A file may have a stranger's routine, so an import vouches for none that a public bank has.
-                if bank.is_public() || Writer::of(&evidence, &lesson.tags) != Writer::Import {
+                if bank.is_public() || LessonAuthor::of(&evidence, &lesson.tags) != LessonAuthor::Import {
                     return None;
                 }
                 is_imported = true;

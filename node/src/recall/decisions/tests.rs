@@ -150,8 +150,11 @@ fn the_encoding_is_that_of_the_wire_format() {
     assert_eq!(extension(Decision::Verdicts { round: 3, on: true }), expected(&[&[1, 9, 3, 1]]));
     assert_eq!(extension(HARMLESS), expected(&[&[1, 10], &[7; 32], &[0]]));
     assert_eq!(extension(HARMFUL), expected(&[&[1, 10], &[7; 32], &[1, 2]]));
-    let revision = Revision { commit: "ab".into(), committed_s: 5, folder_hash: "cd".into() };
-    assert_eq!(extension(Source::default().set(Some(revision))), expected(&[&[1, 14, 1, 1], b"\x02ab\x05\x02cd"]));
+    let revision = FolderRevision { commit: "ab".into(), committed_s: 5, folder_hash: "cd".into() };
+    assert_eq!(
+        extension(PublishedFrom::default().set(Some(revision))),
+        expected(&[&[1, 14, 1, 1], b"\x02ab\x05\x02cd"])
+    );
 }
 
 #[test]

@@ -7,7 +7,7 @@ use super::{ExampleRequest, GivenExamples};
 use crate::{
     api::text::FOOTER,
     environment::environment_of,
-    precedents::{Agent, Precedent, Query, Reader},
+    precedents::{CaseAgent, Precedent, Query, Reader},
     recall::{Audience, Danger, Eligibility, Library, compact::quote},
 };
 
@@ -26,7 +26,7 @@ impl Library {
     pub fn note_message(&self, audience: &Audience<'_>, message: &str) {
         if let Some(bank) = audience.bank.filter(|bank| audience.is_fleet && self.keeps_cases(bank)) {
             let agent =
-                Agent { bank, project: audience.projects.first().cloned(), work: audience.work.first().cloned() };
+                CaseAgent { bank, project: audience.projects.first().cloned(), work: audience.work.first().cloned() };
             self.precedents.note_message(&agent, message);
         }
     }

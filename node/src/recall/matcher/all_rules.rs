@@ -7,7 +7,7 @@ use folklore_fixes::tags::Tags;
 use folklore_store::{example::agent::may_be_same, lesson_class::LessonMark};
 
 use crate::{
-    recall::{Candidate, Selector, compact, eligibility::Status, kind_of_work::Fit},
+    recall::{Candidate, Selector, compact, eligibility::CandidateStatus, kind_of_work::Fit},
     scope::PLACED_TAG,
 };
 
@@ -79,10 +79,13 @@ impl Selector<'_> {
         let is_only_rule = self.are_one_rule(&rules);
         self.keep_own(&mut rules);
         rules.retain(|it| match self.eligibility.status(it) {
-            Status::Eligible => self.is_new(&it.lesson),
+            CandidateStatus::Eligible => self.is_new(&it.lesson),
             // A run on a stopped rule's subject counts as a run without it.
-            Status::Stopped => is_only_rule,
-            Status::Untrusted | Status::Repeated | Status::Invalid | Status::Held(_) => false,
+            CandidateStatus::Stopped => is_only_rule,
+            CandidateStatus::Untrusted
+            | CandidateStatus::Repeated
+            | CandidateStatus::Invalid
+            | CandidateStatus::Held(_) => false,
         });
         let selected = &self.selection.injected;
         let size: usize = selected.iter().chain(&rules).map(|it| compact::size(it.lesson.fields())).sum();

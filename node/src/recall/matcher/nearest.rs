@@ -12,7 +12,7 @@ use folklore_store::{
     search::recall::{Scored, TASK_KINDS},
 };
 
-use super::{Place, phrases::Fired, similar::STRICT_FACTOR};
+use super::{TextOrigin, phrases::Fired, similar::STRICT_FACTOR};
 use crate::recall::{
     Candidate, Seen, Selector,
     audience::NEAREST_LESSONS,
@@ -90,7 +90,7 @@ impl Selector<'_> {
     fn take_neighbors(&mut self, prompt: &str, neighbors: Vec<Neighbor>, count: usize, room: usize) {
         let before = self.selection.injected.len();
         let (ordinary, stated): (Vec<Fired>, Vec<Fired>) =
-            self.triggered_for_agent(prompt, Place::Prompt).into_iter().partition(|it| it.candidate.is_ordinary());
+            self.triggered_for_agent(prompt, TextOrigin::Prompt).into_iter().partition(|it| it.candidate.is_ordinary());
         // One place stays free for the nearest lesson.
         self.take_fired(&stated, if count > 1 { count - 1 } else { count });
         // A lesson that was given earlier keeps its place, so that a repeated prompt brings no weaker ones.

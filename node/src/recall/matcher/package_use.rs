@@ -2,7 +2,7 @@
 
 use folklore_protocol::Lesson;
 
-use super::{Place, source};
+use super::{TextOrigin, source};
 use crate::{
     packages::{PACKAGE_TAG, package_of},
     recall::{Selector, triggers},
@@ -12,14 +12,14 @@ use crate::{
 
 impl Selector<'_> {
     /// Notes a step's code and what its programs have printed. Returns the code, unless no lesson is for a package.
-    pub(super) fn note_used_text(&mut self, action: &str, output: &str, place: Place) -> Option<UsedCode> {
+    pub(super) fn note_used_text(&mut self, action: &str, output: &str, place: TextOrigin) -> Option<UsedCode> {
         if !self.library.catalogue.has_tagged(&[PACKAGE_TAG]) {
             return None;
         }
         let code = UsedCode::of(action);
         let mut text = code.text();
         let only_edits = !code.written.is_empty() && code.commands.trim().is_empty();
-        let is_document = place == Place::Output && code.shows_documents && !source::names_log(action);
+        let is_document = place == TextOrigin::Output && code.shows_documents && !source::names_log(action);
         if !only_edits && !is_document && !source::shows_source(action) {
             let has_diff = output.contains("@@ -");
             for line in output.lines().filter(|line| !(has_diff && line.starts_with('-'))) {

@@ -16,7 +16,7 @@ const MAX_FIRED: usize = 3;
 
 /// Where a text comes from.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Place {
+pub(crate) enum TextOrigin {
     Prompt,
     Command,
     /// What the agent writes into a file. That can go against the user's word, but is no error or command.
@@ -37,7 +37,7 @@ pub(in crate::recall) struct Fired {
 
 impl Selector<'_> {
     /// The lessons with a phrase in `text` that are left out as further wordings, each with the latest wording.
-    pub fn folded_in(&self, text: &str, place: Place) -> Vec<(Candidate, LessonId)> {
+    pub fn folded_in(&self, text: &str, place: TextOrigin) -> Vec<(Candidate, LessonId)> {
         let hits = self.triggered(text, place);
         let mut folded = Vec::new();
         for group in self.wordings_of(&hits) {
@@ -58,18 +58,18 @@ impl Selector<'_> {
 
     /// Selects the lessons that have a phrase in `text`, each once in a conversation. Returns whether any lesson has
     /// one, even if it was given before, so that no weaker match takes its place.
-    pub(in crate::recall) fn take_triggered(&mut self, text: &str, place: Place) -> bool {
+    pub(in crate::recall) fn take_triggered(&mut self, text: &str, place: TextOrigin) -> bool {
         let limit = if self.eligibility.audience.is_limited { self.eligibility.audience.matches } else { MAX_FIRED };
         self.take_fired(&self.triggered_for_agent(text, place), limit)
     }
 
     /// Like [`Self::triggered`], without the lessons of a fleet's other agents. Any agent gets the lesson for a failure.
-    pub(super) fn triggered_for_agent(&self, text: &str, place: Place) -> Vec<Fired> {
+    pub(super) fn triggered_for_agent(&self, text: &str, place: TextOrigin) -> Vec<Fired> {
         let mut hits = self.triggered(text, place);
-        if self.eligibility.audience.is_fleet && place != Place::Failure {
+        if self.eligibility.audience.is_fleet && place != TextOrigin::Failure {
             hits.retain(|hit| self.eligibility.is_for_agent(&hit.candidate.lesson));
         }
-        if place == Place::Command {
+        if place == TextOrigin::Command {
             hits.retain(|hit| self.may_follow_call(&hit.candidate));
         }
         hits
@@ -79,9 +79,9 @@ impl Selector<'_> {
     /// hooks: a task may name several subjects, and the longest phrase need not be its main one.
     pub(in crate::recall) fn take_triggered_by_task(&mut self, task: &str) -> bool {
         if self.eligibility.projects.is_empty() {
-            return self.take_triggered(task, Place::Prompt);
+            return self.take_triggered(task, TextOrigin::Prompt);
         }
-        self.take_fired(&self.triggered(task, Place::Prompt), MAX_FIRED.max(self.eligibility.audience.matches))
+        self.take_fired(&self.triggered(task, TextOrigin::Prompt), MAX_FIRED.max(self.eligibility.audience.matches))
     }
 
     pub(super) fn take_fired(&mut self, hits: &[Fired], limit: usize) -> bool {
@@ -101,15 +101,15 @@ impl Selector<'_> {
     }
 
     /// The lessons that have a phrase in `text`, whether or not the conversation has seen them.
-    pub(in crate::recall) fn triggered(&self, text: &str, place: Place) -> Vec<Fired> {
+    pub(in crate::recall) fn triggered(&self, text: &str, place: TextOrigin) -> Vec<Fired> {
         let mut hits = self.phrase_hits(text, |phrase| belongs(phrase, place));
         match place {
-            Place::Prompt | Place::Command => {
+            TextOrigin::Prompt | TextOrigin::Command => {
                 hits.retain(|(candidate, _)| !self.eligibility.waits_for_error(candidate))
             }
-            Place::Edit => hits.retain(|(candidate, _)| candidate.lesson.tags.is_users_word()),
-            Place::NewCode => hits.retain(|(candidate, _)| candidate.lesson.tags.has(PACKAGE_TAG)),
-            Place::Failure | Place::Output => {}
+            TextOrigin::Edit => hits.retain(|(candidate, _)| candidate.lesson.tags.is_users_word()),
+            TextOrigin::NewCode => hits.retain(|(candidate, _)| candidate.lesson.tags.has(PACKAGE_TAG)),
+            TextOrigin::Failure | TextOrigin::Output => {}
         }
         hits.into_iter().map(|(candidate, phrase)| Fired { candidate, phrase }).collect()
     }
@@ -117,8 +117,8 @@ impl Selector<'_> {
 
 /// Listings, searches and source files are full of file names and plain words. Such a phrase therefore counts in an
 /// output only if the call failed.
-fn belongs(phrase: &str, place: Place) -> bool {
-    place != Place::Output || !(is_plain_word(phrase) || is_file_name(phrase))
+fn belongs(phrase: &str, place: TextOrigin) -> bool {
+    place != TextOrigin::Output || !(is_plain_word(phrase) || is_file_name(phrase))
 }
 
 /// One word of ordinary spelling: "changelog", but neither "ENOSPC" nor "ImportError".

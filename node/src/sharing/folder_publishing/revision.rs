@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::{recall::decisions::Revision, sharing::bank_folder::path_hash, workspace::project::read_git};
+use crate::{recall::decisions::FolderRevision, sharing::bank_folder::path_hash, workspace::project::read_git};
 
 /// How a folder relates to the published revision.
 #[derive(Clone, Copy, PartialEq)]
@@ -19,18 +19,18 @@ pub(super) enum Relation {
 }
 
 /// `None` if no commit has the folder.
-pub(super) fn current(folder: &Path) -> Option<Revision> {
+pub(super) fn current(folder: &Path) -> Option<FolderRevision> {
     let latest = read_git(folder, &["rev-list", "--max-count=1", "--timestamp", "HEAD", "--", "."])?;
     let (seconds, commit) = latest.trim().split_once(' ')?;
     let prefix = read_git(folder, &["rev-parse", "--show-prefix"])?;
-    Some(Revision {
+    Some(FolderRevision {
         commit: commit.to_owned(),
         committed_s: seconds.parse().ok()?,
         folder_hash: path_hash(prefix.trim_end()),
     })
 }
 
-pub(super) fn relation(folder: &Path, current: &Revision, published: &Revision) -> Relation {
+pub(super) fn relation(folder: &Path, current: &FolderRevision, published: &FolderRevision) -> Relation {
     let git = |args: &[&str]| read_git(folder, args).unwrap_or_default();
     if current.folder_hash != published.folder_hash {
         let files = git(&["ls-files", "-z", "--full-name", "--", ":/*bank.toml"]);

@@ -6,7 +6,7 @@ use folklore_net::NetworkHandle;
 use folklore_os::private;
 use tokio_util::sync::CancellationToken;
 
-use super::{error::Result, git::Git, location::Location, repository::Repository, schedule::PushLog};
+use super::{error::Result, git::Git, location::MailboxLocation, repository::Repository, schedule::PushLog};
 use crate::{
     api::GitEnvironment, config::settings::MailboxSettings, learning::ingest::Ingest, recall::Approvals,
     workspace::project::ProjectHistory,
@@ -32,12 +32,12 @@ impl Context {
         Ok(Git::new(environment, is_ci || self.options.askpass, &self.dir, &self.stop))
     }
 
-    pub fn copy_dir(&self, location: &Location) -> PathBuf {
+    pub fn copy_dir(&self, location: &MailboxLocation) -> PathBuf {
         self.dir.join(location.key())
     }
 
     /// Opens this node's copy of a mailbox.
-    pub fn open(&self, location: &Location, environment: &GitEnvironment, is_ci: bool) -> Result<Repository> {
+    pub fn open(&self, location: &MailboxLocation, environment: &GitEnvironment, is_ci: bool) -> Result<Repository> {
         Repository::open(self.git(environment, is_ci)?, &self.copy_dir(location), location, &self.options.committer)
     }
 }

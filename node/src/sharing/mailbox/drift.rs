@@ -5,7 +5,7 @@
 
 use std::{fmt, path::Path};
 
-use super::settings::Settings;
+use super::settings::JoinedMailbox;
 use crate::{
     config::home::Home,
     workspace::project::{Project, ProjectHistory, TeamFile, remote},
@@ -27,9 +27,9 @@ impl Drift {
     /// `None` if all is well, and for a team that the home has never joined.
     pub fn of(home: &Path, project: &Project) -> Option<Self> {
         let file = TeamFile::read(&project.root).ok()??;
-        let teams = Settings::load(&Home::at(home)).ok()?;
+        let teams = JoinedMailbox::load(&Home::at(home)).ok()?;
         let tags = project.tags();
-        let is_named_in_file = |team: &Settings| team.bank.starts_with(&file.bank);
+        let is_named_in_file = |team: &JoinedMailbox| team.bank.starts_with(&file.bank);
         if let Some(team) = teams.iter().find(|team| team.covers(&tags)) {
             if !is_named_in_file(team) {
                 return Some(Self::OtherTeam);

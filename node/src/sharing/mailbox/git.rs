@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 use super::{
     cause::Askpass,
     error::{MailboxError, Result},
-    location::Config,
+    location::GitConfig,
 };
 use crate::{api::GitEnvironment, privacy::sanitize::redacted};
 
@@ -43,7 +43,7 @@ const REPOSITORY_VARIABLES: [&str; 11] = [
 ];
 
 /// The value of `key` that is in force, which is the last one.
-pub(super) fn config_value<'a>(config: &'a Config, key: &str) -> Option<&'a str> {
+pub(super) fn config_value<'a>(config: &'a GitConfig, key: &str) -> Option<&'a str> {
     config.iter().rfind(|(other, _)| other == key).map(|(_, value)| value.as_str())
 }
 
@@ -90,7 +90,7 @@ impl Git {
     }
 
     /// Adds settings through the environment, where other users cannot read a token.
-    pub fn configured(mut self, config: Config) -> Self {
+    pub fn configured(mut self, config: GitConfig) -> Self {
         let mut count = self.config_count();
         let variables = &mut self.environment.0;
         for (key, value) in config {
@@ -143,7 +143,7 @@ impl Git {
     }
 
     /// The settings that apply in `dir`; none if it is gone.
-    pub fn config(&self, dir: &Path) -> Result<Config> {
+    pub fn config(&self, dir: &Path) -> Result<GitConfig> {
         let listed = self.run(&["-C", &dir.to_string_lossy(), "config", "--list", "-z"], &[])?.stdout;
         let entry = |text: &str| {
             let (key, value) = text.split_once('\n').unwrap_or((text, "true"));

@@ -15,9 +15,9 @@ const DAY: Duration = Duration::from_secs(24 * 3600);
 const MAX_INVITATIONS: u8 = 3;
 
 /// The invitation to join one team: a file with the number of times that it was shown.
-pub(crate) struct Invitation(PathBuf);
+pub(crate) struct TeamInvitation(PathBuf);
 
-impl Invitation {
+impl TeamInvitation {
     /// `bank` is a bank's id, or the checked id of a team file.
     pub fn new(home: &Path, bank: &str) -> Self {
         Self(home.join(HOOKS_DIR).join("team-invitations").join(TeamFile::id_of(bank)))

@@ -11,11 +11,11 @@ mod working_tree;
 use std::path::PathBuf;
 
 pub(super) use self::{merged::MergedFiles, working_tree::WorkingTree};
-use super::settings::Settings;
+use super::settings::JoinedMailbox;
 use crate::workspace::project::ProjectHistory;
 
 /// The working trees of a team's projects, those in use first.
-pub(super) fn checkouts(settings: &Settings, history: &ProjectHistory) -> Vec<PathBuf> {
+pub(super) fn checkouts(settings: &JoinedMailbox, history: &ProjectHistory) -> Vec<PathBuf> {
     let in_use = settings.projects.iter().filter_map(|tags| history.working_tree(tags)).map(|project| project.root);
     let mut roots = Vec::new();
     for root in in_use.chain(settings.location.checkout.clone()) {

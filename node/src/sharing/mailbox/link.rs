@@ -24,7 +24,7 @@ use super::{
     notices::Stranded,
     reversals::Standoff,
     schedule::{Schedule, between},
-    settings::Settings,
+    settings::JoinedMailbox,
     versions::Version,
     warning::Warning,
 };
@@ -38,7 +38,7 @@ const ARRIVAL_LIFETIME: Duration = Duration::from_secs(24 * 3600);
 
 /// The state of a mailbox after the latest sync.
 #[derive(Clone, Default)]
-pub(crate) struct Report {
+pub(crate) struct MailboxReport {
     pub fetched: Option<TimeMs>,
     pub received: u64,
     pub sent: u64,
@@ -60,14 +60,14 @@ pub(crate) struct Report {
     stranded: Option<Stranded>,
 }
 
-pub(crate) struct Link {
-    pub settings: Settings,
+pub(crate) struct MailboxLink {
+    pub settings: JoinedMailbox,
     context: Arc<Context>,
     files: StatusFiles,
     environment: Mutex<GitEnvironment>,
     /// Locked for the whole of a sync. `None` once the link is closed.
     contents: Mutex<Option<Contents>>,
-    report: Mutex<Report>,
+    report: Mutex<MailboxReport>,
     schedule: Mutex<Schedule>,
     /// When each recent lesson was received.
     arrivals: Mutex<HashMap<LessonId, TimeMs>>,
@@ -78,8 +78,8 @@ pub(crate) struct Link {
     writing_files: Mutex<()>,
 }
 
-impl Link {
-    pub(super) fn new(context: Arc<Context>, settings: Settings) -> Self {
+impl MailboxLink {
+    pub(super) fn new(context: Arc<Context>, settings: JoinedMailbox) -> Self {
         let options = &context.options;
         let idle_interval = Duration::from_secs(options.idle_interval_seconds);
         let mut interval = Duration::from_secs(options.interval_seconds);
@@ -88,7 +88,8 @@ impl Link {
             interval = interval.max(idle_interval);
         }
         let files = StatusFiles(context.copy_dir(&settings.location));
-        let report = Report { fetched: files.fetched(), following: files.following(), ..Report::default() };
+        let report =
+            MailboxReport { fetched: files.fetched(), following: files.following(), ..MailboxReport::default() };
         Self {
             settings,
             context,
@@ -120,7 +121,7 @@ impl Link {
     }
 
     /// Never waits for a sync.
-    pub fn report(&self) -> Report {
+    pub fn report(&self) -> MailboxReport {
         self.report.lock().clone()
     }
 

@@ -11,10 +11,10 @@ use crate::workspace::project::{TeamFile, remote};
 pub(crate) const PUBLIC_SLOT: &str = "public";
 
 /// Keys and values of a git configuration, in the order in which they apply.
-pub(super) type Config = Vec<(String, String)>;
+pub(super) type GitConfig = Vec<(String, String)>;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Location {
+pub(crate) struct MailboxLocation {
     /// Without credentials.
     pub url: String,
     /// The part of the refs' names that tells one repository's mailboxes apart.
@@ -29,13 +29,13 @@ pub(super) struct Remote {
     pub holds_mailbox: bool,
 }
 
-impl Location {
+impl MailboxLocation {
     pub fn slot_of(bank: &BankInfo) -> String {
         if bank.is_public() { PUBLIC_SLOT.into() } else { TeamFile::id_of(&bank.id.to_string()).into() }
     }
 
     /// The mailbox in each of a checkout's remotes, `origin` first.
-    pub(super) fn in_remotes(checkout: &Path, config: &Config, slot: &str) -> Vec<Self> {
+    pub(super) fn in_remotes(checkout: &Path, config: &GitConfig, slot: &str) -> Vec<Self> {
         let mut remotes: Vec<_> = remotes(config).collect();
         remotes.sort_by_key(|(name, _)| *name != "origin");
         let at =
@@ -44,7 +44,7 @@ impl Location {
     }
 
     /// A checkout's remotes, `origin` first. Of several URLs, the first counts, from which git fetches.
-    pub(super) fn compare_remotes(&self, checkout: &Path, config: &Config) -> Vec<Remote> {
+    pub(super) fn compare_remotes(&self, checkout: &Path, config: &GitConfig) -> Vec<Remote> {
         let mut compared: Vec<Remote> = Vec::new();
         for (name, url) in remotes(config) {
             let holds_mailbox = self.is_at(url) || stored_form(checkout, url) == self.url;
@@ -63,12 +63,12 @@ impl Location {
 
     /// Whether one of the checkout's remotes is on the mailbox's host. Only then may the checkout's tokens be sent
     /// there, because the team file can name any host.
-    pub(super) fn is_on_known_host(&self, checkout: &Config) -> bool {
+    pub(super) fn is_on_known_host(&self, checkout: &GitConfig) -> bool {
         remotes(checkout).any(|(_, url)| host(url) == host(&self.url))
     }
 
     /// Whether one of the checkout's remotes reaches the mailbox's host by SSH.
-    pub(super) fn is_on_ssh_host(&self, checkout: &Config) -> bool {
+    pub(super) fn is_on_ssh_host(&self, checkout: &GitConfig) -> bool {
         remotes(checkout).any(|(_, url)| !url.starts_with("http") && host(url) == host(&self.url))
     }
 
@@ -76,7 +76,7 @@ impl Location {
     ///
     /// The checkout's own URL applies only while it names the same repository. It may have a fresh token or another
     /// protocol, but pointing `origin` at a fork must not publish the bank there.
-    pub(super) fn settings(&self, checkout: &Config, mut user: Config) -> Config {
+    pub(super) fn settings(&self, checkout: &GitConfig, mut user: GitConfig) -> GitConfig {
         let own_remote = remotes(checkout).find(|(_, url)| self.is_at(url));
         let url = own_remote.map_or(self.url.as_str(), |(_, url)| url);
         let mut settings = vec![("remote.mailbox.url".to_owned(), url.to_owned())];
@@ -125,7 +125,7 @@ fn host(url: &str) -> Option<String> {
 }
 
 /// The name and URL of each remote.
-fn remotes(config: &Config) -> impl Iterator<Item = (&str, &str)> {
+fn remotes(config: &GitConfig) -> impl Iterator<Item = (&str, &str)> {
     config.iter().filter_map(|(key, url)| Some((key.strip_prefix("remote.")?.strip_suffix(".url")?, url.as_str())))
 }
 
@@ -144,13 +144,13 @@ mod tests {
 
     const MAILBOX: &str = "https://forge.example/acme/shop.git";
 
-    fn config(entries: &[&str]) -> Config {
+    fn config(entries: &[&str]) -> GitConfig {
         let entries = entries.iter().map(|entry| entry.split_once('=').unwrap());
         entries.map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
     }
 
-    fn settings(checkout: &[&str], user: &[&str]) -> Config {
-        let location = Location { url: MAILBOX.into(), slot: "team".into(), checkout: None };
+    fn settings(checkout: &[&str], user: &[&str]) -> GitConfig {
+        let location = MailboxLocation { url: MAILBOX.into(), slot: "team".into(), checkout: None };
         location.settings(&config(checkout), config(user))
     }
 

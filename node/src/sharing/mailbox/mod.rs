@@ -4,7 +4,7 @@
 //! pushes those that the mailbox lacks. It keeps no cursor: what to push follows from comparing the store with the
 //! mailbox, so any member repairs any loss.
 //!
-//! [`Mailboxes`] has a [`Link`] for each bank, which decides when to sync. One sync is an `exchange`, which compares
+//! [`Mailboxes`] has a [`MailboxLink`] for each bank, which decides when to sync. One sync is an `exchange`, which compares
 //! the store with the mailbox's `contents`. Those are read from a local `repository` by running `git`.
 
 mod addresses;
@@ -41,14 +41,14 @@ use parking_lot::Mutex;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use self::{contents::Contents, context::Context, git::config_value, invitation::Invitation, schedule::PushLog};
+use self::{contents::Contents, context::Context, git::config_value, invitation::TeamInvitation, schedule::PushLog};
 pub(crate) use self::{
     drift::Drift,
-    link::{Link, Report},
-    location::{Location, PUBLIC_SLOT},
+    link::{MailboxLink, MailboxReport},
+    location::{MailboxLocation, PUBLIC_SLOT},
     page::PageState,
     reversals::Standoff,
-    settings::{SandboxTeams, Settings, team_bank},
+    settings::{JoinedMailbox, SandboxTeams, team_bank},
     versions::Version,
 };
 use crate::{
@@ -74,7 +74,7 @@ const SLEEP_WITHOUT_MAILBOX: Duration = Duration::from_secs(3600);
 pub(crate) struct Mailboxes {
     home: Home,
     context: Arc<Context>,
-    links: Mutex<Vec<Arc<Link>>>,
+    links: Mutex<Vec<Arc<MailboxLink>>>,
     /// Held while a mailbox is looked for, added or removed.
     pub changing: Mutex<()>,
 }
@@ -97,12 +97,12 @@ impl Mailboxes {
 
     /// Reads the home's settings. Call it before any hook event is handled.
     pub fn load(&self) -> ApiResult<()> {
-        let saved = Settings::load(&self.home)?.into_iter();
-        self.set_links(saved.map(|settings| Arc::new(Link::new(self.context.clone(), settings))).collect());
+        let saved = JoinedMailbox::load(&self.home)?.into_iter();
+        self.set_links(saved.map(|settings| Arc::new(MailboxLink::new(self.context.clone(), settings))).collect());
         Ok(())
     }
 
-    fn set_links(&self, links: Vec<Arc<Link>>) {
+    fn set_links(&self, links: Vec<Arc<MailboxLink>>) {
         let limited = links.iter().map(|link| &link.settings).filter(|it| !it.packages.is_empty());
         let banks = limited.filter_map(|it| Some((it.bank.parse().ok()?, it.packages.clone())));
         self.context.ingest.library().limit_to_packages(banks.collect());
@@ -110,11 +110,11 @@ impl Mailboxes {
         activity::note();
     }
 
-    pub fn all(&self) -> Vec<Arc<Link>> {
+    pub fn all(&self) -> Vec<Arc<MailboxLink>> {
         self.links.lock().clone()
     }
 
-    pub fn of_bank(&self, bank: &BankId) -> Option<Arc<Link>> {
+    pub fn of_bank(&self, bank: &BankId) -> Option<Arc<MailboxLink>> {
         let id = bank.to_string();
         self.all().into_iter().find(|link| link.settings.bank == id)
     }
@@ -153,7 +153,7 @@ impl Mailboxes {
     }
 
     /// The mailbox of the team that gets the lessons of a project with these tags. Does not block.
-    pub fn of_project(&self, tags: &[String]) -> Option<Arc<Link>> {
+    pub fn of_project(&self, tags: &[String]) -> Option<Arc<MailboxLink>> {
         self.all().into_iter().find(|link| link.settings.covers(tags))
     }
 
@@ -163,16 +163,16 @@ impl Mailboxes {
         checkout: &Path,
         slot: &str,
         environment: &GitEnvironment,
-    ) -> ApiResult<(Option<String>, Vec<Location>)> {
+    ) -> ApiResult<(Option<String>, Vec<MailboxLocation>)> {
         let config = self.context.git(environment, false)?.config(checkout)?;
         let user_name = config_value(&config, "user.name").map(Into::into);
-        Ok((user_name, Location::in_remotes(checkout, &config, slot)))
+        Ok((user_name, MailboxLocation::in_remotes(checkout, &config, slot)))
     }
 
     /// Fetches a mailbox and returns the banks that it names, or `None` if the repository has no such mailbox.
     pub fn look_up(
         &self,
-        location: &Location,
+        location: &MailboxLocation,
         environment: &GitEnvironment,
         is_ci: bool,
     ) -> ApiResult<Option<Vec<Ticket>>> {
@@ -187,7 +187,12 @@ impl Mailboxes {
     }
 
     /// The ids of the teams that have a mailbox in the repository of `location`, whose slot must be unused.
-    pub fn teams_at(&self, location: &Location, environment: &GitEnvironment, is_ci: bool) -> ApiResult<Vec<String>> {
+    pub fn teams_at(
+        &self,
+        location: &MailboxLocation,
+        environment: &GitEnvironment,
+        is_ci: bool,
+    ) -> ApiResult<Vec<String>> {
         let slots = self.context.open(location, environment, is_ci)?.slots()?;
         Ok(slots.into_iter().filter(|slot| TeamFile::is_id(slot)).collect())
     }
@@ -195,7 +200,7 @@ impl Mailboxes {
     /// Writes a public bank's page. `create` is the user's choice whether a missing page is created.
     pub fn publish_page(
         &self,
-        link: &Link,
+        link: &MailboxLink,
         bank: &BankInfo,
         create: Option<bool>,
         environment: &GitEnvironment,
@@ -206,8 +211,8 @@ impl Mailboxes {
     }
 
     /// Starts syncing a bank with a mailbox, in place of any earlier one. A project belongs to one team only.
-    pub fn attach(&self, settings: Settings, environment: &GitEnvironment) -> ApiResult<Arc<Link>> {
-        let link = Arc::new(Link::new(self.context.clone(), settings));
+    pub fn attach(&self, settings: JoinedMailbox, environment: &GitEnvironment) -> ApiResult<Arc<MailboxLink>> {
+        let link = Arc::new(MailboxLink::new(self.context.clone(), settings));
         link.use_environment(environment);
         let mut links = vec![link.clone()];
         for other in self.all().into_iter().filter(|other| other.settings.bank != link.settings.bank) {
@@ -216,7 +221,7 @@ impl Mailboxes {
             links.push(if settings == other.settings {
                 other
             } else {
-                Arc::new(Link::new(self.context.clone(), settings))
+                Arc::new(MailboxLink::new(self.context.clone(), settings))
             });
         }
         self.replace(links)?;
@@ -230,7 +235,7 @@ impl Mailboxes {
         let Some(link) = leaving.first() else { return Ok(None) };
         link.sync();
         if link.settings.is_team()
-            && let Err(error) = Invitation::new(self.home.dir(), bank).dismiss()
+            && let Err(error) = TeamInvitation::new(self.home.dir(), bank).dismiss()
         {
             tracing::warn!(%error, "conversations may invite the user to the team again");
         }
@@ -238,8 +243,8 @@ impl Mailboxes {
         Ok(link.report().problem)
     }
 
-    fn replace(&self, links: Vec<Arc<Link>>) -> ApiResult<()> {
-        Settings::save(&self.home, &links.iter().map(|link| link.settings.clone()).collect::<Vec<_>>())?;
+    fn replace(&self, links: Vec<Arc<MailboxLink>>) -> ApiResult<()> {
+        JoinedMailbox::save(&self.home, &links.iter().map(|link| link.settings.clone()).collect::<Vec<_>>())?;
         for old in self.all().iter().filter(|old| !links.iter().any(|link| Arc::ptr_eq(link, old))) {
             old.close();
         }

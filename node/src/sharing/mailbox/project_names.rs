@@ -17,7 +17,7 @@ use folklore_store::{catalogue::QueryOptions, storage::bank::BankInfo};
 use super::{
     contents::{Contents, Marks},
     error::Result,
-    settings::Settings,
+    settings::JoinedMailbox,
 };
 use crate::{
     learning::ingest::Ingest,
@@ -36,7 +36,7 @@ pub(super) struct ProjectNames<'a> {
     pub history: &'a ProjectHistory,
     pub ingest: &'a Ingest,
     pub bank: &'a BankInfo,
-    pub settings: &'a Settings,
+    pub settings: &'a JoinedMailbox,
 }
 
 impl ProjectNames<'_> {

@@ -6,7 +6,7 @@ use folklore_store::storage::bank::BankInfo;
 use super::{
     contents::{Contents, Delivered},
     error::Result,
-    settings::Settings,
+    settings::JoinedMailbox,
 };
 use crate::{api::ApiError, learning::ingest::Ingest, recall::reports};
 
@@ -14,7 +14,7 @@ use crate::{api::ApiError, learning::ingest::Ingest, recall::reports};
 pub(super) struct Publisher<'a> {
     pub ingest: &'a Ingest,
     pub bank: &'a BankInfo,
-    pub settings: &'a Settings,
+    pub settings: &'a JoinedMailbox,
 }
 
 impl Publisher<'_> {

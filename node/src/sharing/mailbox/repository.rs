@@ -14,9 +14,9 @@ use super::{
     cause::{Askpass, Cause, Credentials, Failure},
     error::{MailboxError, Result},
     git::{Git, Output, config_value},
-    location::Location,
+    location::MailboxLocation,
 };
-use crate::{api::TimeMs, sharing::mailbox::location::Config};
+use crate::{api::TimeMs, sharing::mailbox::location::GitConfig};
 
 /// The namespaces that can hold a mailbox, best first. A clone fetches neither of the first two.
 const NAMESPACES: [&str; 3] = ["refs", "refs/notes", BRANCHES];
@@ -72,7 +72,7 @@ pub(super) struct Commit<'a> {
 pub(super) struct Repository {
     git: Git,
     dir: PathBuf,
-    location: Location,
+    location: MailboxLocation,
     /// A name and an address in angle brackets.
     committer: String,
     credentials: Credentials,
@@ -80,7 +80,7 @@ pub(super) struct Repository {
 
 impl Repository {
     /// Creates the repository if necessary. The caller must be its only user.
-    pub fn open(git: Git, dir: &Path, location: &Location, committer: &str) -> Result<Self> {
+    pub fn open(git: Git, dir: &Path, location: &MailboxLocation, committer: &str) -> Result<Self> {
         let checkout = location.checkout.as_deref().map(|dir| git.config(dir)).transpose()?.unwrap_or_default();
         if dir.exists() {
             remove_leftovers(dir);
@@ -255,7 +255,7 @@ impl Commit<'_> {
 }
 
 /// Sets up git to reach `location` with the settings of the `checkout` and the `user`.
-fn configure(mut git: Git, location: &Location, checkout: &Config, user: Config) -> (Git, Credentials) {
+fn configure(mut git: Git, location: &MailboxLocation, checkout: &GitConfig, user: GitConfig) -> (Git, Credentials) {
     if !location.is_on_known_host(checkout) {
         git = git.without_askpass();
     }
@@ -375,8 +375,8 @@ mod tests {
         ] {
             let environment = GitEnvironment([("GIT_ASKPASS".to_owned(), "print-token".to_owned())].into());
             let git = Git::new(environment, true, Path::new(""), &CancellationToken::new());
-            let location = Location { url: url.into(), slot: "team".into(), checkout: None };
-            let (git, credentials) = configure(git, &location, &checkout, Config::new());
+            let location = MailboxLocation { url: url.into(), slot: "team".into(), checkout: None };
+            let (git, credentials) = configure(git, &location, &checkout, GitConfig::new());
             assert_eq!(git.askpass, askpass, "{url}");
             assert_eq!(credentials.askpass, askpass, "{url}");
         }

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-use super::location::Location;
+use super::location::MailboxLocation;
 use crate::{
     config::home::{Home, HomeError, mailboxes::MAILBOXES},
     privacy::readers::Readers,
@@ -12,11 +12,11 @@ use crate::{
 };
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Settings {
+pub(crate) struct JoinedMailbox {
     /// The bank's id in hex.
     pub bank: String,
     #[serde(flatten)]
-    pub location: Location,
+    pub location: MailboxLocation,
     /// The tags of each of the team's projects. A community has none.
     pub projects: Vec<Vec<String>>,
     /// The name that this node enrols under, in a team.
@@ -33,7 +33,7 @@ pub(crate) struct Settings {
     pub packages: Vec<String>,
 }
 
-impl Settings {
+impl JoinedMailbox {
     pub fn load(home: &Home) -> Result<Vec<Self>, HomeError> {
         Ok(home.read_json(MAILBOXES, "remove it, and run 'folklore team join' in each checkout")?.unwrap_or_default())
     }
@@ -62,7 +62,7 @@ impl Settings {
 /// The id of the team bank that the home has joined for `project`. For the daemon's clients.
 pub(crate) fn team_bank(home: &Path, project: &Project) -> Option<String> {
     let tags = project.tags();
-    Settings::load(&Home::at(home))
+    JoinedMailbox::load(&Home::at(home))
         .ok()?
         .into_iter()
         .find(|settings| settings.covers(&tags))
@@ -71,12 +71,12 @@ pub(crate) fn team_bank(home: &Path, project: &Project) -> Option<String> {
 
 /// The teams that a home has joined with `--ci`. For the daemon's clients.
 #[derive(Default)]
-pub(crate) struct SandboxTeams(Vec<Settings>);
+pub(crate) struct SandboxTeams(Vec<JoinedMailbox>);
 
 impl SandboxTeams {
     /// Damaged settings count as none. The daemon reports them.
     pub fn load(home: &Path) -> Self {
-        let mut teams = Settings::load(&Home::at(home)).unwrap_or_default();
+        let mut teams = JoinedMailbox::load(&Home::at(home)).unwrap_or_default();
         teams.retain(|team| team.ci);
         Self(teams)
     }

@@ -10,10 +10,10 @@ use crate::{
     api::{self, ApiResult},
     privacy::{
         personal::is_personal,
-        readers::{Readers, Source},
+        readers::{LessonSource, Readers},
         sanitize::redacted,
     },
-    sharing::mailbox::Settings,
+    sharing::mailbox::JoinedMailbox,
 };
 
 const RECORDS_PER_READ: usize = 512;
@@ -32,7 +32,7 @@ impl Teams {
     pub(super) fn earlier_lessons(
         &self,
         team: &BankInfo,
-        settings: &Settings,
+        settings: &JoinedMailbox,
         tags: &[String],
         keeps_own: bool,
     ) -> ApiResult<Earlier> {
@@ -83,7 +83,7 @@ impl Teams {
         let (store, mut ids) = (&self.banks.store, Vec::new());
         for records in store.record_ids(&bank.id).chunks(RECORDS_PER_READ) {
             let lessons = store.records(records)?.into_iter().filter_map(|(_, lesson)| lesson);
-            ids.extend(lessons.filter(|it| Source::of_tags(&it.tags) == Source::Unknown).map(|it| it.id()));
+            ids.extend(lessons.filter(|it| LessonSource::of_tags(&it.tags) == LessonSource::Unknown).map(|it| it.id()));
         }
         Ok(ids)
     }
@@ -93,7 +93,7 @@ impl Teams {
         let taught_in = |bank: &BankInfo| {
             let (_, state, standing) = self.banks.catalogue.standing(&lesson.id(), Some(&bank.id))?;
             let evidence = self.own_evidence(standing).filter(|_| state == State::Trusted)?;
-            Some((readers.admit(&Source::of_stored(&lesson, &self.mailboxes.readers(bank))), evidence))
+            Some((readers.admit(&LessonSource::of_stored(&lesson, &self.mailboxes.readers(bank))), evidence))
         };
         match self.banks.all().iter().filter_map(taught_in).min_by_key(|(verdict, _)| *verdict) {
             Some((Ok(()), evidence)) => earlier.shareable.push((lesson, evidence)),

@@ -7,12 +7,12 @@ use super::{Teams, describe, sync};
 use crate::{
     api::{self, ApiError, ApiResult, GitEnvironment},
     privacy::sanitize::brief,
-    sharing::mailbox::Link,
+    sharing::mailbox::MailboxLink,
 };
 
 /// A team that has just synced, and the machines in it that have one name.
 struct Named {
-    link: std::sync::Arc<Link>,
+    link: std::sync::Arc<MailboxLink>,
     bank: BankInfo,
     keys: Vec<(AuthorId, Status)>,
 }

@@ -10,14 +10,14 @@ use crate::{
     api::{ApiResult, MailboxStatus, TeamMember, TimeMs},
     banks::service::Banks,
     privacy::sanitize::redacted,
-    sharing::mailbox::Link,
+    sharing::mailbox::MailboxLink,
 };
 
 const MAX_TITLES: usize = 10;
 /// The latest records that are read for their times. Check-ins date the members who have been silent for longer.
 const RECENT_RECORDS: usize = 1_000;
 
-pub(crate) fn describe(banks: &Banks, link: &Link, bank: &BankInfo) -> ApiResult<MailboxStatus> {
+pub(crate) fn describe(banks: &Banks, link: &MailboxLink, bank: &BankInfo) -> ApiResult<MailboxStatus> {
     let (undelivered, report) = (link.undelivered(bank)?, link.report());
     let recent = banks.store.records(&undelivered[undelivered.len().saturating_sub(RECENT_RECORDS)..])?;
     let titles = recent.iter().rev().filter_map(|(_, lesson)| Some(redacted(&lesson.as_ref()?.title)));

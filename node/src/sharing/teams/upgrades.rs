@@ -7,7 +7,7 @@ use crate::{
     api::{Check, Upgrade},
     banks::service::Banks,
     privacy::sanitize::brief,
-    sharing::mailbox::{Link, Standoff, Version},
+    sharing::mailbox::{MailboxLink, Standoff, Version},
 };
 
 /// The erased lessons that a warning names.
@@ -20,7 +20,7 @@ pub(crate) struct Upgrades {
 }
 
 impl Upgrades {
-    pub fn of(banks: &Banks, link: &Link, bank: &BankInfo) -> Self {
+    pub fn of(banks: &Banks, link: &MailboxLink, bank: &BankInfo) -> Self {
         let report = link.report();
         let roster = banks.roster(bank);
         let upgrade = |key: &AuthorId, version: Version, reasons: Vec<&str>| Upgrade {

@@ -18,7 +18,7 @@ use walkdir::WalkDir;
 
 use super::{
     cannot,
-    container::{Container, Entries, Kind, MAX_ENTRY_BYTES, Writer, invalid},
+    container::{Container, ContainerKind, Entries, MAX_ENTRY_BYTES, Writer, invalid},
     erasures::{self, ErasureLog},
     replaced,
     revocations::{self, Memberships, Revocations},
@@ -49,7 +49,7 @@ fn names_in(dir: &Path, keep: impl Fn(&str) -> bool) -> io::Result<Vec<String>> 
 
 pub(crate) fn write(home: &Home, store: &Store, out: &mut dyn Write) -> ApiResult<()> {
     let mut write = || {
-        let mut writer = Writer::new(Kind::Backup, out)?;
+        let mut writer = Writer::new(ContainerKind::Backup, out)?;
         // Files come first: a conversation that is marked as learned must find its lessons in the store.
         let mut names = names_in(home.dir(), is_copied)?;
         // The backup must not count an erasure as done whose text it has copied before.
@@ -143,7 +143,7 @@ pub(crate) struct Restored {
 /// Restores a backup into `dir`. An existing home needs `force`, and is moved aside once the new one is verified.
 pub(crate) fn restore(file: &File, dir: &Path, force: bool) -> ApiResult<Restored> {
     let failed = cannot("restore the backup");
-    let mut container = Container::verify(Kind::Backup, file).map_err(&failed)?;
+    let mut container = Container::verify(ContainerKind::Backup, file).map_err(&failed)?;
     private::create_dir(dir).map_err(&failed)?;
     let home = Home::at(dir);
     let lock = home.lock()?;

@@ -13,7 +13,7 @@ use folklore_store::storage::bank::{BankInfo, Store};
 
 use super::{
     cannot,
-    container::{Container, Entries, Kind, Writer, invalid},
+    container::{Container, ContainerKind, Entries, Writer, invalid},
 };
 use crate::{
     api::{ApiError, ApiResult, BundleReport, ErrorCode},
@@ -44,7 +44,7 @@ pub(crate) fn write(ingest: &Ingest, bank: &BankInfo, out: &mut dyn Write) -> Ap
 /// Writes a bundle of some of a bank's records.
 pub(crate) fn write_records(ingest: &Ingest, bank: &BankId, ids: &[RecordId], out: &mut dyn Write) -> io::Result<()> {
     let (store, reads) = (ingest.store(), ingest.store().watch_reads());
-    let mut writer = Writer::new(Kind::Bundle, out)?;
+    let mut writer = Writer::new(ContainerKind::Bundle, out)?;
     writer.push(&bank.0)?;
     for ids in ids.chunks(BATCH) {
         for (record, lesson) in store.records(ids).map_err(io::Error::other)? {
@@ -60,7 +60,7 @@ pub(crate) fn write_records(ingest: &Ingest, bank: &BankId, ids: &[RecordId], ou
 
 /// Checks a bundle's checksum and structure, but not its signatures. Returns its bank and its number of records.
 pub(crate) fn inspect(file: &File) -> io::Result<(Container<'_>, BankId, u64)> {
-    let mut container = Container::verify(Kind::Bundle, file)?;
+    let mut container = Container::verify(ContainerKind::Bundle, file)?;
     let mut reader = Reader::new(container.entries()?)?;
     let mut records = 0;
     while reader.read()?.is_some() {
@@ -79,7 +79,7 @@ pub(crate) fn parse_batch(bank: &BankId, bytes: &[u8]) -> io::Result<Vec<Incomin
 
 /// Like [`parse_batch`], for a bundle of any bank.
 pub(crate) fn parse_small(bytes: &[u8]) -> io::Result<(BankId, Vec<Incoming>)> {
-    let mut reader = Reader::new(Entries::of_bytes(Kind::Bundle, bytes)?)?;
+    let mut reader = Reader::new(Entries::of_bytes(ContainerKind::Bundle, bytes)?)?;
     let items: Vec<_> = std::iter::from_fn(|| reader.read().transpose()).take(BATCH + 1).collect::<Result<_, _>>()?;
     if items.len() > BATCH {
         Err(invalid(format!("it has more than {BATCH} records")))
@@ -91,7 +91,7 @@ pub(crate) fn parse_small(bytes: &[u8]) -> io::Result<(BankId, Vec<Incoming>)> {
 /// The inverse of [`parse_batch`].
 pub(crate) fn encode_batch(bank: &BankId, items: &[Incoming]) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    let mut writer = Writer::new(Kind::Bundle, &mut bytes)?;
+    let mut writer = Writer::new(ContainerKind::Bundle, &mut bytes)?;
     let entries = items.iter().flat_map(|item| [&item.record.bytes()[..], item.body.as_deref().unwrap_or_default()]);
     [&bank.0[..]].into_iter().chain(entries).chain([&[][..]]).try_for_each(|entry| writer.push(entry))?;
     writer.finish().map(|()| bytes)

@@ -18,12 +18,12 @@ const MAX_HEADER_BYTES: u64 = 32;
 const COMPRESSION_LEVEL: i32 = 1;
 
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Kind {
+pub(crate) enum ContainerKind {
     Bundle,
     Backup,
 }
 
-impl Kind {
+impl ContainerKind {
     fn name(self) -> &'static str {
         match self {
             Self::Bundle => "folklore bundle",
@@ -74,7 +74,7 @@ impl Write for Hashing<'_> {
 pub(super) struct Writer<'a>(zstd::Encoder<'static, Hashing<'a>>);
 
 impl<'a> Writer<'a> {
-    pub fn new(kind: Kind, out: &'a mut dyn Write) -> io::Result<Self> {
+    pub fn new(kind: ContainerKind, out: &'a mut dyn Write) -> io::Result<Self> {
         let mut out = Hashing { out, hasher: blake3::Hasher::new() };
         out.write_all(kind.header().as_bytes())?;
         zstd::Encoder::new(out, COMPRESSION_LEVEL).map(Self)
@@ -95,12 +95,12 @@ impl<'a> Writer<'a> {
 /// A file whose checksum was verified.
 pub(crate) struct Container<'a> {
     file: &'a File,
-    kind: Kind,
+    kind: ContainerKind,
 }
 
 impl<'a> Container<'a> {
     /// Reads the whole file once, so that callers act only on an intact one.
-    pub fn verify(kind: Kind, file: &'a File) -> io::Result<Self> {
+    pub fn verify(kind: ContainerKind, file: &'a File) -> io::Result<Self> {
         verify(kind, file).map(|()| Self { file, kind })
     }
 
@@ -109,7 +109,7 @@ impl<'a> Container<'a> {
     }
 }
 
-fn verify(kind: Kind, mut file: impl Read + Seek) -> io::Result<()> {
+fn verify(kind: ContainerKind, mut file: impl Read + Seek) -> io::Result<()> {
     let (length, mut header) = (file.seek(SeekFrom::End(0))?, Vec::new());
     file.rewind()?;
     file.by_ref().take(MAX_HEADER_BYTES).read_to_end(&mut header)?;
@@ -133,12 +133,12 @@ pub(super) struct Entries<'a>(Box<dyn Read + 'a>);
 
 impl<'a> Entries<'a> {
     /// The entries of a container in memory, if it is intact.
-    pub fn of_bytes(kind: Kind, bytes: &'a [u8]) -> io::Result<Self> {
+    pub fn of_bytes(kind: ContainerKind, bytes: &'a [u8]) -> io::Result<Self> {
         verify(kind, Cursor::new(bytes))?;
         Self::after_header(kind, Cursor::new(bytes))
     }
 
-    fn after_header(kind: Kind, mut file: impl Read + Seek + 'a) -> io::Result<Self> {
+    fn after_header(kind: ContainerKind, mut file: impl Read + Seek + 'a) -> io::Result<Self> {
         file.seek(SeekFrom::Start(kind.header().len() as u64))?;
         Ok(Self(Box::new(BufReader::new(zstd::Decoder::new(file)?.single_frame()))))
     }

@@ -13,13 +13,13 @@ use crate::api::CONTRIBUTION_TAG;
 
 pub(crate) struct SignedContribution {
     pub record: Record,
-    pub subject: Subject,
+    pub subject: ContributionSubject,
     /// A bundle of only the record and its lesson.
     bundle: Vec<u8>,
 }
 
 /// What a contribution's record says.
-pub(crate) enum Subject {
+pub(crate) enum ContributionSubject {
     Lesson(Lesson),
     Dispute { lesson: LessonId, reason: String },
 }
@@ -27,15 +27,15 @@ pub(crate) enum Subject {
 impl SignedContribution {
     pub fn lesson_id(&self) -> LessonId {
         match &self.subject {
-            Subject::Lesson(lesson) => lesson.id(),
-            Subject::Dispute { lesson, .. } => *lesson,
+            ContributionSubject::Lesson(lesson) => lesson.id(),
+            ContributionSubject::Dispute { lesson, .. } => *lesson,
         }
     }
 
     pub fn noun(&self) -> &'static str {
         match self.subject {
-            Subject::Lesson(_) => "lesson",
-            Subject::Dispute { .. } => "dispute",
+            ContributionSubject::Lesson(_) => "lesson",
+            ContributionSubject::Dispute { .. } => "dispute",
         }
     }
 
@@ -61,10 +61,10 @@ impl Armored for SignedContribution {
                 if !lesson.tags.iter().any(|tag| tag == CONTRIBUTION_TAG) {
                     return Err(not_one());
                 }
-                Subject::Lesson(lesson)
+                ContributionSubject::Lesson(lesson)
             }
             (Claim::Disputed { lesson_id, reason }, None) => {
-                Subject::Dispute { lesson: *lesson_id, reason: reason.clone() }
+                ContributionSubject::Dispute { lesson: *lesson_id, reason: reason.clone() }
             }
             _ => return Err(not_one()),
         };
@@ -77,8 +77,8 @@ impl Armored for SignedContribution {
 
     fn readable(&self) -> String {
         match &self.subject {
-            Subject::Lesson(lesson) => readable_lesson(self.record.fields(), lesson),
-            Subject::Dispute { lesson, reason } => armor::labelled(&[
+            ContributionSubject::Lesson(lesson) => readable_lesson(self.record.fields(), lesson),
+            ContributionSubject::Dispute { lesson, reason } => armor::labelled(&[
                 ("dispute:", &lesson.to_string()),
                 ("reason:", reason),
                 ("author:", &self.record.author().to_string()),

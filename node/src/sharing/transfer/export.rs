@@ -17,10 +17,10 @@ use crate::{
     environment::environment_of,
     learning::ingest::Ingest,
     privacy::{
-        readers::{Readers, Source},
+        readers::{LessonSource, Readers},
         sanitize::{Redactions, redacted},
     },
-    recall::{Approvals, Audience, Eligibility, authorship::Writer},
+    recall::{Approvals, Audience, Eligibility, authorship::LessonAuthor},
     workspace::project,
 };
 
@@ -108,7 +108,7 @@ impl Export<'_> {
         // Files for agents get committed. Naming the bank asks for its private lessons too.
         if self.request.for_agents && self.request.bank.is_none() {
             let stored_for = if local_bank::is_local(bank) { Readers::ThisNode } else { Readers::Members };
-            if Readers::Members.admit(&Source::of_stored(&lesson, &stored_for)).is_err() {
+            if Readers::Members.admit(&LessonSource::of_stored(&lesson, &stored_for)).is_err() {
                 return Ok(Some(ExportLine::Held { held: id.to_string() }));
             }
         }
@@ -124,7 +124,7 @@ impl Export<'_> {
             agent: redacted(&evidence.agent),
             agent_name: self.ingest.library().agents.name_of(&lesson.tags),
             judged_by: redacted(&evidence.judged_by),
-            writer: Some(Writer::of(evidence, &lesson.tags).kind()),
+            writer: Some(LessonAuthor::of(evidence, &lesson.tags).kind()),
         });
         Ok(Some(ExportLine::Lesson(Box::new(LessonLine {
             id: Some(shown.id().to_string()),

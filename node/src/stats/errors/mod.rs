@@ -17,11 +17,11 @@ mod occurrences;
 pub(super) use self::{
     counted::Occurrence,
     example::failed_tool,
-    occurrences::{ErrorOccurrences, Place, Scope},
+    occurrences::{ErrorOccurrences, FailureContext, Scope},
 };
 pub(crate) use self::{
     counted::{counted_causes, independent, learnable_tags},
     example::tool_name,
     history::{ErrorHistory, Recurrence},
-    occurrences::{CountedError, Source},
+    occurrences::{CountedError, ErrorSource},
 };

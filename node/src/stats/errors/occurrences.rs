@@ -34,7 +34,7 @@ const LOOKUP_MS: u64 = 60_000;
 /// Where an error was seen, which decides who may read its line.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Source {
+pub(crate) enum ErrorSource {
     Query,
     Run,
     Conversation,
@@ -48,9 +48,9 @@ pub(in crate::stats) struct ErrorOccurrences {
 }
 
 /// Where a failure occurred.
-pub(in crate::stats) struct Place<'a> {
+pub(in crate::stats) struct FailureContext<'a> {
     pub bank: BankId,
-    pub source: Source,
+    pub source: ErrorSource,
     /// The project's tag. Empty if it is not known.
     pub project: &'a str,
     /// The key of the run, or a conversation's session. Empty for a query.
@@ -63,7 +63,7 @@ pub(in crate::stats) struct Place<'a> {
 pub(in crate::stats) struct Scope<'a> {
     pub period: RangeInclusive<Day>,
     pub banks: &'a [String],
-    pub sources: &'a [Source],
+    pub sources: &'a [ErrorSource],
     /// The tags of one project. Empty for all projects.
     pub projects: &'a [String],
 }
@@ -92,7 +92,7 @@ struct TrackedError {
     /// The latest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     tools: Vec<String>,
-    source: Source,
+    source: ErrorSource,
     /// A hash of the task key of the run that `example` came from.
     task: String,
     last_seen: TimeMs,
@@ -138,7 +138,7 @@ impl CountedError {
     fn of(rows: &[&TrackedError], period: &RangeInclusive<Day>) -> Option<Self> {
         let latest = rows.iter().min_by_key(|row| Reverse(row.last_seen))?;
         let most_detailed = rows.iter().min_by_key(|row| Reverse(row.example.detail()))?;
-        let of_hooks = || rows.iter().filter(|row| row.source == Source::Conversation);
+        let of_hooks = || rows.iter().filter(|row| row.source == ErrorSource::Conversation);
         let live: Vec<_> = of_hooks().map(|row| &row.live).collect();
         let live_total = of_hooks().map(|row| row.count(0..=Day::MAX)).sum();
         let scanned = rows.iter().flat_map(|row| &row.scanned).filter(|it| period.contains(&it.day));
@@ -181,7 +181,7 @@ impl ErrorOccurrences {
     }
 
     /// Counts the errors of one failed step or query. Returns whether any of them was counted.
-    pub fn add(&mut self, now: TimeMs, place: &Place<'_>, mut occurrences: Vec<Occurrence>) -> bool {
+    pub fn add(&mut self, now: TimeMs, place: &FailureContext<'_>, mut occurrences: Vec<Occurrence>) -> bool {
         occurrences.retain(|occurrence| !self.is_lookup(now, place, occurrence));
         let is_counted = !occurrences.is_empty();
         for occurrence in occurrences {
@@ -191,19 +191,19 @@ impl ErrorOccurrences {
     }
 
     /// Whether a query is about a step that has been counted.
-    fn is_lookup(&self, now: TimeMs, place: &Place<'_>, occurrence: &Occurrence) -> bool {
+    fn is_lookup(&self, now: TimeMs, place: &FailureContext<'_>, occurrence: &Occurrence) -> bool {
         let is_step = |it: &TrackedError| match it.source {
-            Source::Query => false,
-            Source::Run => it.bank == place.bank.to_string(),
+            ErrorSource::Query => false,
+            ErrorSource::Run => it.bank == place.bank.to_string(),
             // An agent's hooks and its queries often use different banks.
-            Source::Conversation => !it.is_scanned(),
+            ErrorSource::Conversation => !it.is_scanned(),
         };
         let is_same = |it: &TrackedError| it.cause == occurrence.cause || it.example.tag == occurrence.example.tag;
         let is_recent = |it: &TrackedError| now.0.abs_diff(it.last_seen.0) < LOOKUP_MS;
-        place.source == Source::Query && self.rows.iter().any(|it| is_same(it) && is_recent(it) && is_step(it))
+        place.source == ErrorSource::Query && self.rows.iter().any(|it| is_same(it) && is_recent(it) && is_step(it))
     }
 
-    fn add_error(&mut self, now: TimeMs, place: &Place<'_>, Occurrence { cause, example }: Occurrence) {
+    fn add_error(&mut self, now: TimeMs, place: &FailureContext<'_>, Occurrence { cause, example }: Occurrence) {
         let bank = place.bank.to_string();
         let is_same = |it: &TrackedError| {
             it.bank == bank && it.project == place.project && it.source == place.source && it.cause == cause
@@ -214,7 +214,7 @@ impl ErrorOccurrences {
         let (mut days, mut live) = known.map(|it| (it.days, it.live)).unwrap_or_default();
         let today = days.entry(day_of(now)).or_default();
         *today = today.saturating_add(1);
-        if place.source == Source::Conversation {
+        if place.source == ErrorSource::Conversation {
             live.add(place.task_key);
         }
         self.push(TrackedError {
@@ -251,7 +251,7 @@ impl ErrorOccurrences {
             cause: error.tag,
             example: error.example,
             tools: Vec::new(),
-            source: Source::Conversation,
+            source: ErrorSource::Conversation,
             task: task_hash(&error.task_key),
             last_seen: error.last_seen.min(now),
             days: BTreeMap::new(),
@@ -347,8 +347,8 @@ mod tests {
         Occurrence::of_signature(&error)
     }
 
-    fn place(source: Source, task_key: &str) -> Place<'_> {
-        Place { bank: BANK, source, project: "", task_key, tool: None }
+    fn place(source: ErrorSource, task_key: &str) -> FailureContext<'_> {
+        FailureContext { bank: BANK, source, project: "", task_key, tool: None }
     }
 
     /// An error that occurred once in each of the first `sessions` sessions.
@@ -360,7 +360,7 @@ mod tests {
     }
 
     fn errors(ledger: &Ledger, period: RangeInclusive<Day>) -> Vec<RepeatedError> {
-        let sources = [Source::Query, Source::Run, Source::Conversation];
+        let sources = [ErrorSource::Query, ErrorSource::Run, ErrorSource::Conversation];
         let scope = Scope { period, banks: &[BANK.to_string()], sources: &sources, projects: &[] };
         ledger.errors.ranking(&scope).into_iter().map(|counted| counted.error).collect()
     }
@@ -369,7 +369,7 @@ mod tests {
     fn an_error_names_its_latest_tools_once_each() {
         let mut ledger = Ledger::default();
         for tool in [Some("a"), Some("b"), Some("c"), Some("d"), Some("b"), Some("e"), None] {
-            let place = Place { tool: tool.map(String::from), ..place(Source::Run, "task") };
+            let place = FailureContext { tool: tool.map(String::from), ..place(ErrorSource::Run, "task") };
             ledger.add_errors(day(0), &place, vec![missing_module(0)]);
         }
         assert_eq!(errors(&ledger, 0..=Day::MAX)[0].tools, ["e", "b", "d", "c"]);
@@ -379,7 +379,7 @@ mod tests {
     fn counts_belong_to_their_day_and_expire() {
         let mut ledger = Ledger::default();
         for number in [0, 2, 2] {
-            ledger.add_errors(day(number), &place(Source::Run, "task"), vec![missing_module(0)]);
+            ledger.add_errors(day(number), &place(ErrorSource::Run, "task"), vec![missing_module(0)]);
         }
         ledger.errors.add_scanned(day(0), BANK, "", scanned(0, 5));
         let days = ledger.daily(period(day(2), 3), &[BANK.to_string()]);
@@ -394,7 +394,7 @@ mod tests {
     fn a_flood_of_rare_errors_evicts_no_frequent_one() {
         let mut ledger = Ledger::default();
         for number in [0, 0].into_iter().chain(1..4 * MAX_ERRORS) {
-            ledger.add_errors(day(0), &place(Source::Query, ""), vec![missing_module(number)]);
+            ledger.add_errors(day(0), &place(ErrorSource::Query, ""), vec![missing_module(number)]);
         }
         let errors = errors(&ledger, period(day(0), 1));
         assert_eq!((errors.len(), errors[0].count, &errors[0].tag), (MAX_ERRORS, 2, &missing_module(0).example.tag));
@@ -404,7 +404,7 @@ mod tests {
     fn sessions_that_are_not_remembered_still_count_once() {
         let mut ledger = Ledger::default();
         for session in 0..2 * MAX_LIVE_SESSIONS {
-            ledger.add_errors(day(0), &place(Source::Conversation, &session.to_string()), vec![missing_module(0)]);
+            ledger.add_errors(day(0), &place(ErrorSource::Conversation, &session.to_string()), vec![missing_module(0)]);
         }
         ledger.errors.add_scanned(day(0), BANK, "", scanned(0, 3 * MAX_LIVE_SESSIONS));
         assert_eq!(errors(&ledger, period(day(0), 1))[0].count, 3 * MAX_LIVE_SESSIONS as u64);
@@ -416,7 +416,7 @@ mod tests {
         for number in 0..MAX_STATS_DAYS {
             for (bank, error) in (0..=u8::MAX).zip(0..MAX_ERRORS) {
                 let session = number.to_string();
-                let place = Place { bank: BankId([bank; 32]), ..place(Source::Conversation, &session) };
+                let place = FailureContext { bank: BankId([bank; 32]), ..place(ErrorSource::Conversation, &session) };
                 ledger.add_errors(day(number), &place, vec![missing_module(error)]);
             }
         }

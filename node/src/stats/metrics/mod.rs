@@ -88,7 +88,7 @@ pub struct Metrics {
     pub(crate) usage: Arc<super::usage::Usage>,
     registry: Registry,
     libp2p: Arc<libp2p::metrics::Metrics>,
-    state: Arc<Mutex<State>>,
+    state: Arc<Mutex<MetricsState>>,
     pub(crate) health: Arc<HealthGauges>,
     pub(crate) mistakes: Arc<MistakeGauges>,
     pub(crate) started: Instant,
@@ -110,7 +110,7 @@ pub struct Metrics {
 
 /// What is read when somebody asks.
 #[derive(Debug, Clone, Default)]
-pub struct State {
+pub struct MetricsState {
     /// Peers by state.
     pub peers: BTreeMap<&'static str, u64>,
     /// Sessions by route.
@@ -142,7 +142,7 @@ impl Metrics {
     pub fn new() -> Self {
         let mut registry = Registry::default();
         let libp2p = Arc::new(libp2p::metrics::Metrics::new(&mut registry));
-        let state: Arc<Mutex<State>> = Arc::default();
+        let state: Arc<Mutex<MetricsState>> = Arc::default();
         registry.register_collector(Box::new(Collected(state.clone())));
         let health = Arc::<HealthGauges>::default();
         registry.register_collector(Box::new(health.clone()));
@@ -207,7 +207,7 @@ impl Metrics {
     }
 
     /// Everything, as text; `state` is how things stand now.
-    pub fn encode(&self, state: State) -> Result<String, fmt::Error> {
+    pub fn encode(&self, state: MetricsState) -> Result<String, fmt::Error> {
         *self.state.lock() = state;
         let mut out = String::new();
         text::encode(&mut out, &self.registry)?;
@@ -325,7 +325,7 @@ fn is_reconcile(message: &Message) -> bool {
 
 /// Encodes the state read last.
 #[derive(Debug)]
-struct Collected(Arc<Mutex<State>>);
+struct Collected(Arc<Mutex<MetricsState>>);
 
 impl Collector for Collected {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), fmt::Error> {
@@ -469,13 +469,14 @@ mod tests {
             }),
         ];
         for (series, act) in &acts {
-            let before = samples(&metrics.encode(State::default()).unwrap()).get(*series).copied().unwrap_or(0.0);
+            let before =
+                samples(&metrics.encode(MetricsState::default()).unwrap()).get(*series).copied().unwrap_or(0.0);
             act();
-            let after = samples(&metrics.encode(State::default()).unwrap()).get(*series).copied();
+            let after = samples(&metrics.encode(MetricsState::default()).unwrap()).get(*series).copied();
             assert!(after.is_some_and(|after| after > before), "{series}: {before} then {after:?}");
         }
         // Every family that is registered is among them.
-        let text = metrics.encode(State::default()).unwrap();
+        let text = metrics.encode(MetricsState::default()).unwrap();
         let families =
             text.lines().filter_map(|l| l.strip_prefix("# TYPE folklore_")).filter_map(|l| l.split(' ').next());
         let of_state = ["peers", "routes", "records", "records_wanted", "limit_hits", "frame_bytes"];
@@ -491,7 +492,7 @@ mod tests {
 
     #[test]
     fn the_state_is_shown_as_it_was_given() {
-        let state = State {
+        let state = MetricsState {
             peers: [("connected", 2), ("away", 1)].into(),
             routes: [("relayed", 1)].into(),
             banks: vec![("home-01020304".into(), 12, 3)],

@@ -11,7 +11,7 @@ use crate::{
     stats::{
         agents::{AgentKey, AgentLedger, WriterRow, with_total},
         days::{DAY_MS, Day, day_of, period},
-        errors::{ErrorOccurrences, Occurrence, Place},
+        errors::{ErrorOccurrences, FailureContext, Occurrence},
         run_ledger::encoding,
     },
 };
@@ -106,7 +106,7 @@ impl Ledger {
     }
 
     /// Counts the errors of one failed step or query. The day's total counts the step once.
-    pub fn add_errors(&mut self, now: TimeMs, place: &Place<'_>, occurrences: Vec<Occurrence>) {
+    pub fn add_errors(&mut self, now: TimeMs, place: &FailureContext<'_>, occurrences: Vec<Occurrence>) {
         if self.errors.add(now, place, occurrences) {
             self.add(now, place.bank, UsageCounts { errors: 1, ..UsageCounts::default() });
         }

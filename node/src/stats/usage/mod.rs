@@ -42,7 +42,7 @@ use super::{
     billing::run_price,
     counts_file::read_counts,
     ended_runs::EndedRuns,
-    errors::{Occurrence, Place, Source, failed_tool},
+    errors::{ErrorSource, FailureContext, Occurrence, failed_tool},
     routine_calls::RoutineCalls,
     token_counters::TokenCounters,
     turn_files::TurnFiles,
@@ -54,7 +54,7 @@ use crate::{
         home::{Home, HomeError},
         settings::Prices,
     },
-    privacy::sanitize::{OperatorText, redacted},
+    privacy::sanitize::{PromptAndTools, redacted},
     stats::errors::example::{sanitized_example, with_command},
 };
 
@@ -244,7 +244,7 @@ impl Usage {
     }
 
     /// Remembers the tools of the agent with this work tag, which reports show beside its name.
-    pub fn note_tools(&self, work: Option<&String>, operator: &OperatorText) {
+    pub fn note_tools(&self, work: Option<&String>, operator: &PromptAndTools) {
         let Some(work) = work else { return };
         if operator.has_tools() && self.ledger.lock().agents.tools_of(work).is_none() {
             let names = operator.tool_names();
@@ -279,9 +279,9 @@ impl Usage {
     }
 
     /// Counts the error of a step, if it failed.
-    pub fn stepped(&self, bank: BankId, source: Source, task_key: &str, action: &str, observation: &str) {
+    pub fn stepped(&self, bank: BankId, source: ErrorSource, task_key: &str, action: &str, observation: &str) {
         if let Some(error) = redacted_error(observation, |output| folklore_fixes::failure(action, output)) {
-            let place = Place { bank, source, project: "", task_key, tool: failed_tool(action) };
+            let place = FailureContext { bank, source, project: "", task_key, tool: failed_tool(action) };
             self.failed(&place, vec![Occurrence::of_signature(&error)]);
         }
     }
@@ -301,18 +301,21 @@ impl Usage {
             }
         }
         let tool = failed_tool(&analysis.command);
-        self.failed(&Place { bank, source: Source::Conversation, project, task_key: session, tool }, occurrences);
+        self.failed(
+            &FailureContext { bank, source: ErrorSource::Conversation, project, task_key: session, tool },
+            occurrences,
+        );
     }
 
     /// Counts the error in a query, for agents that record no steps.
     pub fn asked(&self, bank: BankId, query: &str) {
         if let Some(error) = redacted_error(query, ErrorSignature::of) {
-            let place = Place { bank, source: Source::Query, project: "", task_key: "", tool: None };
+            let place = FailureContext { bank, source: ErrorSource::Query, project: "", task_key: "", tool: None };
             self.failed(&place, vec![Occurrence::of_signature(&error)]);
         }
     }
 
-    fn failed(&self, place: &Place<'_>, occurrences: Vec<Occurrence>) {
+    fn failed(&self, place: &FailureContext<'_>, occurrences: Vec<Occurrence>) {
         if !occurrences.is_empty() {
             self.update(|ledger| ledger.add_errors(TimeMs::now(), place, occurrences));
         }

@@ -7,20 +7,26 @@ use crate::{
     api::{ApiError, ApiResult, DEFAULT_STATS_DAYS, MAX_STATS_DAYS, MAX_TOP_ERRORS, Stats, TimeMs, UsageCounts},
     stats::{
         days::period,
-        errors::{CountedError, Scope, Source},
+        errors::{CountedError, ErrorSource, Scope},
     },
 };
 
 impl Usage {
     /// The errors of the default period, the most frequent first. `projects` has one project's tags, or none for all.
-    pub fn errors(&self, banks: &[BankId], sources: &[Source], projects: &[String]) -> Vec<CountedError> {
+    pub fn errors(&self, banks: &[BankId], sources: &[ErrorSource], projects: &[String]) -> Vec<CountedError> {
         let banks: Vec<_> = banks.iter().map(ToString::to_string).collect();
         let period = period(TimeMs::now(), DEFAULT_STATS_DAYS);
         self.ledger.lock().errors.ranking(&Scope { period, banks: &banks, sources, projects })
     }
 
     /// The last `days` days of `banks`, with the error lines of `sources`. It lacks what the catalogue knows.
-    pub fn report(&self, banks: &[BankId], days: u64, agent: Option<&str>, sources: &[Source]) -> ApiResult<Stats> {
+    pub fn report(
+        &self,
+        banks: &[BankId],
+        days: u64,
+        agent: Option<&str>,
+        sources: &[ErrorSource],
+    ) -> ApiResult<Stats> {
         if !(1..=MAX_STATS_DAYS).contains(&days) {
             return Err(ApiError::bad_request(format!("days is 1 to {MAX_STATS_DAYS}")));
         }

@@ -1,6 +1,6 @@
 //! Combines all members' results for a lesson, so that no single source decides against the others.
 //!
-//! A finding stands only if, with any one [`Source`] left out, the rest does not contradict it.
+//! A finding stands only if, with any one [`ResultSource`] left out, the rest does not contradict it.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use super::{
     comparison::{Comparison, Finding, HELPS_LEAD, HURTS_LEAD, MIN_RUNS},
     counts::{LessonResults, PassRate},
     outlier,
-    sites::{Site, Sites, Source},
+    sites::{ResultSource, Site, Sites},
 };
 use crate::model::{
     identity::AuthorId,
@@ -65,7 +65,7 @@ impl Evaluation {
 pub(super) fn evaluate(members: &BTreeMap<AuthorId, &LessonResults>, roster: &Roster, is_public: bool) -> Evaluation {
     let sites = Site::all(members, roster);
     let everyone = Sites::new(&sites);
-    let without_guests = everyone.has_guests().then(|| everyone.without(Source::GUESTS));
+    let without_guests = everyone.has_guests().then(|| everyone.without(ResultSource::GUESTS));
     let vouched = without_guests.as_ref().unwrap_or(&everyone);
     let comparison = if is_public { conclude_in_public(&everyone, vouched) } else { conclude(&everyone, vouched) };
     let shown = if is_public { vouched } else { &everyone };
@@ -129,8 +129,9 @@ fn decide(sites: &Sites<'_>) -> Comparison {
     if is_conclusive(overall.finding) && is_uncontradicted(overall.finding, sites, &others) {
         return overall;
     }
-    let by_lead = |one: &&(Source, Comparison), other: &&(Source, Comparison)| one.1.lead.total_cmp(&other.1.lead);
-    let members = || others.iter().filter(|(source, _)| matches!(source, Source::Member(..)));
+    let by_lead =
+        |one: &&(ResultSource, Comparison), other: &&(ResultSource, Comparison)| one.1.lead.total_cmp(&other.1.lead);
+    let members = || others.iter().filter(|(source, _)| matches!(source, ResultSource::Member(..)));
     let extremes = [
         others.iter().min_by(by_lead),
         others.iter().max_by(by_lead),
@@ -162,11 +163,11 @@ fn decide(sites: &Sites<'_>) -> Comparison {
 }
 
 /// For each source, the comparison of all the others.
-fn leave_one_out(sites: &Sites<'_>) -> Vec<(Source, Comparison)> {
+fn leave_one_out(sites: &Sites<'_>) -> Vec<(ResultSource, Comparison)> {
     sites.sources().map(|(source, pool)| (source, sites.total.minus(pool).compare())).collect()
 }
 
-fn is_uncontradicted(finding: Finding, sites: &Sites<'_>, others: &[(Source, Comparison)]) -> bool {
+fn is_uncontradicted(finding: Finding, sites: &Sites<'_>, others: &[(ResultSource, Comparison)]) -> bool {
     others.iter().all(|(_, rest)| !contradicts(rest, finding, sites.total.all - rest.all))
 }
 
@@ -180,9 +181,11 @@ fn is_corroborated(finding: Finding, backers: &Sites<'_>, sites: &Sites<'_>) -> 
         return true;
     }
     let team = backers.filter(|site| site.voice == voice);
-    let other_voices = sites.without(Source::Voice(voice)).total.compare();
+    let other_voices = sites.without(ResultSource::Voice(voice)).total.compare();
     team.count() > 1
-        && leave_one_out(&team).iter().all(|(source, rest)| *source == Source::Voice(voice) || agrees(rest, finding))
+        && leave_one_out(&team)
+            .iter()
+            .all(|(source, rest)| *source == ResultSource::Voice(voice) || agrees(rest, finding))
         && !contradicts(&other_voices, finding, team.total.all)
 }
 

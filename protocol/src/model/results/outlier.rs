@@ -3,7 +3,7 @@
 use super::{
     comparison::{MIN_RUNS, Pool},
     counts::PassRate,
-    sites::{Sites, Source},
+    sites::{ResultSource, Sites},
 };
 use crate::model::roster::Voice;
 
@@ -12,8 +12,8 @@ use crate::model::roster::Voice;
 const TESTS: [(f64, f64); 2] = [(3.0, 0.05), (2.0, 0.25)];
 
 /// One member if that is enough to remove the distortion, or else a voice.
-pub(super) fn find(sites: &Sites<'_>) -> Option<Source> {
-    let is_voice = |source: Source| matches!(source, Source::Voice(_));
+pub(super) fn find(sites: &Sites<'_>) -> Option<ResultSource> {
+    let is_voice = |source: ResultSource| matches!(source, ResultSource::Voice(_));
     let member = worst(sites, |source| !is_voice(source));
     if member.is_some_and(|member| worst(&sites.without(member), is_voice).is_none()) {
         member
@@ -22,7 +22,7 @@ pub(super) fn find(sites: &Sites<'_>) -> Option<Source> {
     }
 }
 
-fn worst(sites: &Sites<'_>, is_wanted: impl Fn(Source) -> bool) -> Option<Source> {
+fn worst(sites: &Sites<'_>, is_wanted: impl Fn(ResultSource) -> bool) -> Option<ResultSource> {
     let candidates = sites.sources().filter(|(source, _)| is_wanted(*source) && may_set_apart(sites, *source));
     let shifts = candidates.map(|(source, pool)| (source, distortion(pool, &sites.total)));
     let worst = shifts.filter(|(_, shift)| *shift > 0.0).max_by(|one, other| one.1.total_cmp(&other.1));
@@ -30,13 +30,13 @@ fn worst(sites: &Sites<'_>, is_wanted: impl Fn(Source) -> bool) -> Option<Source
 }
 
 /// Of two voices, either may be the liar. The counts of the more trusted one then stay in the totals.
-fn may_set_apart(sites: &Sites<'_>, source: Source) -> bool {
+fn may_set_apart(sites: &Sites<'_>, source: ResultSource) -> bool {
     let trust = |voice: Voice| match voice {
         Voice::Owner => 2,
         Voice::Unvouched => 0,
         _ => 1,
     };
-    let is_as_trusted = |voice: Voice| Source::Voice(voice) != source && trust(voice) >= trust(source.voice());
+    let is_as_trusted = |voice: Voice| ResultSource::Voice(voice) != source && trust(voice) >= trust(source.voice());
     sites.voices().len() > 2 || sites.voices().any(is_as_trusted)
 }
 

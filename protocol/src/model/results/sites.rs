@@ -12,12 +12,12 @@ use crate::model::{
 };
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Source {
+pub(super) enum ResultSource {
     Voice(Voice),
     Member(Voice, AuthorId),
 }
 
-impl Source {
+impl ResultSource {
     pub const GUESTS: Self = Self::Voice(Voice::Unvouched);
 
     pub fn voice(self) -> Voice {
@@ -47,8 +47,8 @@ impl Site {
         graded.map(site).collect()
     }
 
-    fn is_in(&self, source: Source) -> bool {
-        source == Source::Voice(self.voice) || source == Source::Member(self.voice, self.member)
+    fn is_in(&self, source: ResultSource) -> bool {
+        source == ResultSource::Voice(self.voice) || source == ResultSource::Member(self.voice, self.member)
     }
 }
 
@@ -84,7 +84,7 @@ impl<'a> Sites<'a> {
         Self::new(self.sites.iter().copied().filter(|site| keeps(site)))
     }
 
-    pub fn without(&self, source: Source) -> Self {
+    pub fn without(&self, source: ResultSource) -> Self {
         self.filter(|site| !site.is_in(source))
     }
 
@@ -98,9 +98,9 @@ impl<'a> Sites<'a> {
     }
 
     /// Each source with its results: the voices, and then the members that share a voice with another.
-    pub fn sources(&self) -> impl Iterator<Item = (Source, &Pool)> {
-        let voices = self.voices.iter().map(|(voice, (pool, _))| (Source::Voice(*voice), &**pool));
+    pub fn sources(&self) -> impl Iterator<Item = (ResultSource, &Pool)> {
+        let voices = self.voices.iter().map(|(voice, (pool, _))| (ResultSource::Voice(*voice), &**pool));
         let members = self.sites.iter().filter(|site| self.voices[&site.voice].1 > 1);
-        voices.chain(members.map(|site| (Source::Member(site.voice, site.member), &site.pool)))
+        voices.chain(members.map(|site| (ResultSource::Member(site.voice, site.member), &site.pool)))
     }
 }

@@ -20,7 +20,7 @@ use super::{
     graph::{Author, Demand, Graph, Index, Origin, Request, Version, Walk},
     revision::{Change, Loss, Maker, Revision, RevisionKey, Signed},
     rights::{Authority, Rights},
-    status::Ending,
+    status::VersionEnd,
 };
 use crate::model::{
     lesson::LessonId,
@@ -202,7 +202,8 @@ impl Fold {
         if version.requests.is_empty() {
             return;
         }
-        let waits = |request: &Request| request.demand == Demand::End(Ending::Retired) && request.rights.needs_approval;
+        let waits =
+            |request: &Request| request.demand == Demand::End(VersionEnd::Retired) && request.rights.needs_approval;
         let granted = |is_wanted: &dyn Fn(&Request) -> bool| {
             // A person may end on one machine what they have written on another.
             let is_own = |author: &Author, request: &Request| {
@@ -222,8 +223,8 @@ impl Fold {
             && authority.approval.approvals_of(&version.id).is_none();
         let endings = granted(&|request| !waits(request)).into_iter().filter_map(|request| match request.demand {
             // Otherwise a member could end any rule without approval, by proposing a version and removing that.
-            Demand::End(Ending::Removed) if is_proposal && request.rights.needs_approval => {
-                Some((Ending::Rejected, request.revision))
+            Demand::End(VersionEnd::Removed) if is_proposal && request.rights.needs_approval => {
+                Some((VersionEnd::Rejected, request.revision))
             }
             Demand::End(ending) => Some((ending, request.revision)),
             _ => None,
@@ -297,7 +298,7 @@ impl Fold {
                     seen.push(index);
                     closed.extend(change.parents().iter().filter_map(|id| self.graph.index(id)));
                 }
-                Change::Remove { .. } if version.status.ending == Some(Ending::Removed) => {
+                Change::Remove { .. } if version.status.ending == Some(VersionEnd::Removed) => {
                     seen.push(index);
                     closed.push(index);
                 }
@@ -342,8 +343,8 @@ impl Fold {
     fn undo(&mut self, index: Index) {
         let version = &mut self.graph.versions[index];
         version.is_undone = true;
-        if version.status.ending < Some(Ending::Undone) {
-            version.status.ending = Some(Ending::Undone);
+        if version.status.ending < Some(VersionEnd::Undone) {
+            version.status.ending = Some(VersionEnd::Undone);
             version.status.is_retirement_proposed = false;
             version.ended_by = None;
         }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{
     revision::{Change, Loss, Maker, RevisionKey, RuleId},
     rights::Rights,
-    status::{Ending, Status},
+    status::{Status, VersionEnd},
 };
 use crate::model::{identity::AuthorId, lesson::LessonId};
 
@@ -39,7 +39,7 @@ pub(super) struct Author {
 /// What a request to end a version asks for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Demand {
-    End(Ending),
+    End(VersionEnd),
     Lose(Loss),
     Erase,
     /// It concerns a whole stretch of history, so the fold reads it from its revision.
@@ -186,9 +186,9 @@ impl Graph {
                 return self.write(change, *rule, Origin::Writer, rights);
             }
             (Change::Undo { .. }, _) => Demand::Undo,
-            (Change::Remove { .. }, Maker::Writer) => Demand::End(Ending::Retired),
-            (Change::Remove { .. }, Maker::Person) => Demand::End(Ending::Removed),
-            (Change::Reject { .. }, _) => Demand::End(Ending::Rejected),
+            (Change::Remove { .. }, Maker::Writer) => Demand::End(VersionEnd::Retired),
+            (Change::Remove { .. }, Maker::Person) => Demand::End(VersionEnd::Removed),
+            (Change::Reject { .. }, _) => Demand::End(VersionEnd::Rejected),
             (Change::Lose { loss, .. }, _) => Demand::Lose(*loss),
             (Change::Erase { .. }, _) => Demand::Erase,
         };

@@ -4,7 +4,7 @@ use super::revision::Loss;
 
 /// How a decision has ended a version. Of several, the greatest counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Ending {
+pub enum VersionEnd {
     /// A writer has dropped its rule.
     Retired,
     /// A person has gone back to before it.
@@ -22,7 +22,7 @@ pub struct Status {
     /// A later version, or a later removal, has taken its place.
     pub is_replaced: bool,
     /// The decision that has ended it.
-    pub ending: Option<Ending>,
+    pub ending: Option<VersionEnd>,
     /// It went with one of its runs, or a writer has built it on such a version.
     pub loss: Option<Loss>,
     /// A writer has made it without knowing of a person's decision about the same rule.
@@ -45,15 +45,15 @@ impl Status {
 
     /// Whether it counts as never written: it is lost, overruled or rejected.
     pub fn is_void(&self) -> bool {
-        self.loss.is_some() || self.is_overruled || self.ending == Some(Ending::Rejected)
+        self.loss.is_some() || self.is_overruled || self.ending == Some(VersionEnd::Rejected)
     }
 
     /// Whether it is void or abandoned and nothing stands on it, so that it keeps none of its parents out of use.
     pub fn is_dead_end(&self) -> bool {
         let has_ended_rule = match self.ending {
-            Some(Ending::Removed) => true,
-            Some(Ending::Retired) => !self.is_overruled,
-            Some(Ending::Undone | Ending::Rejected) | None => false,
+            Some(VersionEnd::Removed) => true,
+            Some(VersionEnd::Retired) => !self.is_overruled,
+            Some(VersionEnd::Undone | VersionEnd::Rejected) | None => false,
         };
         (self.is_void() || self.is_abandoned) && !self.is_replaced && !has_ended_rule
     }
@@ -66,7 +66,7 @@ impl Status {
     /// Whether a writer's version that was learned again from its runs is overruled, unless a person has seen that.
     /// Being overruled is not enough, because that is why the runs are read again.
     pub fn refuses_followers(&self) -> bool {
-        self.is_closed || self.ending >= Some(Ending::Undone)
+        self.is_closed || self.ending >= Some(VersionEnd::Undone)
     }
 
     /// Whether it is replaced only by writers' versions, and so becomes current again if those are void.

@@ -11,7 +11,7 @@ use super::{
 use crate::model::{
     lesson::LessonId,
     roster::{Roster, Voice},
-    rulebook::{Ending, Status},
+    rulebook::{Status, VersionEnd},
 };
 
 /// Added to the score multiplier per net supporting voice, for up to four voices.
@@ -233,7 +233,7 @@ fn retirement(withdrawals: &Withdrawals, is_retracted: bool, viewer: &Viewer, st
         Some(Basis::Lost)
     } else if status.is_overruled {
         Some(Basis::Overruled)
-    } else if status.ending == Some(Ending::Undone) {
+    } else if status.ending == Some(VersionEnd::Undone) {
         Some(if withdrawals.successors.is_empty() { Basis::Undone } else { Basis::Replaced })
     } else if withdrawals.is_removed_by_curator {
         Some(Basis::WithdrawnByCurator)

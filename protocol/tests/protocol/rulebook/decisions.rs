@@ -1,6 +1,6 @@
 //! Concurrent changes of writers and people.
 
-use folklore_protocol::{Basis, Disclosure, rulebook::Ending};
+use folklore_protocol::{Basis, Disclosure, rulebook::VersionEnd};
 
 use super::*;
 
@@ -76,7 +76,7 @@ fn a_rollback_beats_concurrent_writers() {
     bank.writer(NORTH, [write(5, &[3])]);
     bank.writer(OWNER, [write(6, &[1])]);
     assert_eq!(bank.current(), [4]);
-    assert_eq!([2, 3].map(|version| bank.status(version).ending), [Some(Ending::Undone); 2]);
+    assert_eq!([2, 3].map(|version| bank.status(version).ending), [Some(VersionEnd::Undone); 2]);
     let [rollback] = bank.site(false).rulebook.rollbacks().try_into().unwrap();
     assert_eq!([rollback.originals, rollback.kept, rollback.undone].map(numbers), [&[1][..], &[1], &[2, 3, 5, 6]]);
 }

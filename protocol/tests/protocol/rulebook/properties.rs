@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use folklore_protocol::{
     Policy,
-    rulebook::{Ending, Rulebook},
+    rulebook::{Rulebook, VersionEnd},
 };
 
 use super::*;
@@ -351,7 +351,7 @@ fn concurrent_with_people(revisions: &[Revision], book: &Rulebook) -> BTreeSet<L
                 (_, Change::Remove { .. } | Change::Undo { .. }) => {
                     known.extend(revision.seen.iter().chain([&version]));
                     // A member takes a removal back by teaching the version again.
-                    if book.status(&version).unwrap().ending == Some(Ending::Removed) {
+                    if book.status(&version).unwrap().ending == Some(VersionEnd::Removed) {
                         decided.push(version);
                     }
                 }

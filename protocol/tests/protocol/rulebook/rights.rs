@@ -1,6 +1,6 @@
 //! Whose changes count: roles, approval, removed members and rotated keys.
 
-use folklore_protocol::{Disclosure, rulebook::Ending};
+use folklore_protocol::{Disclosure, rulebook::VersionEnd};
 
 use super::*;
 
@@ -96,7 +96,7 @@ fn under_approval_a_writers_retirement_is_a_proposal_even_on_a_curators_node() {
         assert!(bank.status(1).is_retirement_proposed);
         bank.say(OWNER, switch(2, false, Vec::new()));
         assert_eq!(bank.current(), [0; 0]);
-        assert_eq!(bank.status(1).ending, Some(Ending::Retired));
+        assert_eq!(bank.status(1).ending, Some(VersionEnd::Retired));
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_protocol::{
     LessonId, RecordId,
-    rulebook::{Change, Ending, Maker, Revision, Rulebook},
+    rulebook::{Change, Maker, Revision, Rulebook, VersionEnd},
 };
 
 use super::{Rules, reach};
@@ -83,7 +83,7 @@ fn concurrent_with_people(revisions: &[&Revision], book: &Rulebook) -> BTreeSet<
             known.push(version);
             let Some(status) = book.status(&version) else { continue };
             match change {
-                Change::Remove { .. } if status.ending == Some(Ending::Removed) => decided.push(version),
+                Change::Remove { .. } if status.ending == Some(VersionEnd::Removed) => decided.push(version),
                 Change::Undo { .. } => rollbacks.push((version, revision)),
                 _ if status.loss.is_none() => decided.extend(change.parents()),
                 _ => {}

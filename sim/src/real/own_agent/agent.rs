@@ -25,7 +25,7 @@ const GRADE_FIELDS: [&str; 7] = ["outcome", "score", "pass_mark", "correction", 
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(tag = "status", rename_all = "snake_case")]
-pub(super) enum Ending {
+pub(super) enum AgentExit {
     /// `report` is all that the agent printed on its last line.
     Graded {
         passed: bool,
@@ -39,7 +39,7 @@ pub(super) enum Ending {
     },
 }
 
-impl Ending {
+impl AgentExit {
     fn of_report(line: &str) -> std::result::Result<Self, &'static str> {
         let report: Map<String, Value> = serde_json::from_str(line).map_err(|_| "its last line is no JSON object")?;
         let field = |name: &str| report.get(name).unwrap_or(&Value::Null);
@@ -78,7 +78,7 @@ pub(super) fn run(
     variables: &[(&str, &str)],
     files: &Path,
     stop: &AtomicBool,
-) -> Result<Ending> {
+) -> Result<AgentExit> {
     let input = files.with_extension("json");
     let stdin = fs::write(&input, format!("{task}\n")).and_then(|()| File::open(&input));
     let program = Path::new(&study.command[0]);
@@ -95,16 +95,16 @@ pub(super) fn run(
         AgentError::check(stop)?;
         if began.elapsed() > study.timeout {
             let limit = duration_text(study.timeout.as_millis() as u64);
-            return Ok(Ending::Hung { error: format!("the agent did not finish within {limit}") });
+            return Ok(AgentExit::Hung { error: format!("the agent did not finish within {limit}") });
         }
         thread::sleep(POLL);
     };
     if !status.success() {
         let said = last_line(&files.with_extension("err"));
-        return Ok(Ending::Crashed {
+        return Ok(AgentExit::Crashed {
             error: format!("the agent ended with {status}, after {:?}", format!("{said:.200}")),
         });
     }
-    let ending = Ending::of_report(&last_line(&files.with_extension("out")));
-    Ok(ending.unwrap_or_else(|reason| Ending::Crashed { error: format!("the agent printed no grade: {reason}") }))
+    let ending = AgentExit::of_report(&last_line(&files.with_extension("out")));
+    Ok(ending.unwrap_or_else(|reason| AgentExit::Crashed { error: format!("the agent printed no grade: {reason}") }))
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{
-    agent::Ending,
+    agent::AgentExit,
     journal::Attempt,
     plan::{AgentArm, AgentStudy},
 };
@@ -104,12 +104,12 @@ fn verdicts(finished: &[Finished]) -> Vec<Verdict> {
 }
 
 fn passed(attempt: &Attempt) -> Option<f64> {
-    let Some(Ending::Graded { passed, .. }) = attempt.ending else { return None };
+    let Some(AgentExit::Graded { passed, .. }) = attempt.ending else { return None };
     Some(f64::from(u8::from(passed)))
 }
 
 fn score(attempt: &Attempt) -> Option<f64> {
-    let Some(Ending::Graded { report, .. }) = &attempt.ending else { return None };
+    let Some(AgentExit::Graded { report, .. }) = &attempt.ending else { return None };
     report.get("score")?.as_f64()
 }
 
@@ -146,15 +146,16 @@ fn figures(study: &AgentStudy, attempts: &[Attempt]) -> BTreeMap<String, f64> {
     }
     let mut figures: BTreeMap<_, _> =
         values.into_iter().filter_map(|(name, values)| Some((name, mean(values.into_iter())?))).collect();
-    let count =
-        |is_counted: fn(&Ending) -> bool| attempts.iter().flat_map(|it| &it.ending).filter(|it| is_counted(it)).count();
+    let count = |is_counted: fn(&AgentExit) -> bool| {
+        attempts.iter().flat_map(|it| &it.ending).filter(|it| is_counted(it)).count()
+    };
     if let Some(learning) = attempts.last().and_then(|attempt| attempt.learning) {
         figures.insert("lessons.at_the_end".into(), learning.lessons as f64);
         figures.insert("lessons.waiting_for_review".into(), learning.waiting_lessons as f64);
     }
     figures.insert("attempts".into(), attempts.len() as f64);
-    figures.insert("agent.crashed".into(), count(|it| matches!(it, Ending::Crashed { .. })) as f64);
-    figures.insert("agent.hung".into(), count(|it| matches!(it, Ending::Hung { .. })) as f64);
+    figures.insert("agent.crashed".into(), count(|it| matches!(it, AgentExit::Crashed { .. })) as f64);
+    figures.insert("agent.hung".into(), count(|it| matches!(it, AgentExit::Hung { .. })) as f64);
     figures
 }
 

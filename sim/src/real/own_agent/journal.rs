@@ -9,7 +9,7 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 use super::{
-    agent::Ending,
+    agent::AgentExit,
     error::{AgentError, Result},
 };
 
@@ -38,7 +38,7 @@ pub(super) struct Attempt {
     pub learning: Option<Learning>,
     /// `None` while the agent runs.
     #[serde(flatten)]
-    pub ending: Option<Ending>,
+    pub ending: Option<AgentExit>,
 }
 
 /// What the writers of an arm have achieved.

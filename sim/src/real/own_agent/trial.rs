@@ -8,7 +8,7 @@ use std::{
 };
 
 use super::{
-    agent::{self, Ending},
+    agent::{self, AgentExit},
     child::kill_leftover,
     error::{AgentError, Result},
     fleet::{Fleet, stop_leftovers},
@@ -144,10 +144,11 @@ impl Trial<'_> {
 
 /// Delivers the grade. A run that is held out or has none must teach nothing.
 fn conclude(memory: &Site, attempt: &mut Attempt, task: &Task) -> Result {
-    if let Some(grade) = attempt.ending.as_ref().and_then(Ending::grade).filter(|_| task.is_learned) {
+    if let Some(grade) = attempt.ending.as_ref().and_then(AgentExit::grade).filter(|_| task.is_learned) {
         let Some(reason) = memory.grade(&attempt.run, task.project.as_deref(), &grade)? else { return Ok(()) };
         let remedy = "the agent must call the given base URL, with $FOLKLORE_RUN in the header Folklore-Run";
-        attempt.ending = Some(Ending::Crashed { error: format!("the gateway refused the grade ({reason}): {remedy}") });
+        attempt.ending =
+            Some(AgentExit::Crashed { error: format!("the gateway refused the grade ({reason}): {remedy}") });
     }
     memory.discard(&attempt.run)
 }

@@ -7,11 +7,11 @@ use crate::scenario::{
     Fault,
     FaultKind::{self, *},
     Run, Site, defaults, nodes,
-    place::{Place, Result},
+    place::{Result, ScenarioPosition},
     schema,
 };
 
-pub(super) fn read(table: &schema::Fault, place: &Place<'_>, run: &Run, sites: &[Site]) -> Result<Fault> {
+pub(super) fn read(table: &schema::Fault, place: &ScenarioPosition<'_>, run: &Run, sites: &[Site]) -> Result<Fault> {
     let at_ms = table.at.0;
     place.key("at").require(at_ms < run.duration_ms + run.settle_ms, BEFORE_THE_END)?;
     let kind = kind(table, place, sites)?;
@@ -22,7 +22,7 @@ pub(super) fn read(table: &schema::Fault, place: &Place<'_>, run: &Run, sites: &
     Ok(Fault { at_ms, for_ms: table.r#for.map(|it| it.0), kind })
 }
 
-fn kind(table: &schema::Fault, place: &Place<'_>, sites: &[Site]) -> Result<FaultKind> {
+fn kind(table: &schema::Fault, place: &ScenarioPosition<'_>, sites: &[Site]) -> Result<FaultKind> {
     let node_set = |key: &str, selectors: &Option<Value>| {
         let selectors = place.required(key, selectors.as_ref())?;
         nodes::read(selectors, &place.key(key), sites)

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use folklore_sim::{
     observe::{Class, Observed, Observer},
-    runner::Ending,
+    runner::SimulationEnd,
     scenario::{Arm, FaultKind, Scenario},
 };
 use rand_chacha::ChaCha8Rng;
@@ -15,7 +15,7 @@ use rand_core::{Rng, SeedableRng};
 const STEP_MS: u64 = 5_000;
 
 /// A run. It fails the check `toy` where a node crashes while a partition is on, which takes two faults and two nodes.
-pub fn engine(scenario: &Scenario, arm: Arm, seed: u64, observer: &mut dyn Observer) -> Result<Ending, String> {
+pub fn engine(scenario: &Scenario, arm: Arm, seed: u64, observer: &mut dyn Observer) -> Result<SimulationEnd, String> {
     if scenario.workload.families == Some(13) {
         return Err("nothing was cut".into());
     }
@@ -86,5 +86,5 @@ pub fn engine(scenario: &Scenario, arm: Arm, seed: u64, observer: &mut dyn Obser
     }
     let converged = held.iter().all(|node| node.len() == families.len());
     let violations = if crashed { vec!["toy: a node crashed behind a cut".to_string()] } else { Vec::new() };
-    Ok(Ending { digest: format!("{:016x}", rng.next_u64()), handled, violations, converged })
+    Ok(SimulationEnd { digest: format!("{:016x}", rng.next_u64()), handled, violations, converged })
 }

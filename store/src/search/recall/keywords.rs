@@ -3,13 +3,13 @@
 //! So short a query has too little meaning for a cosine, and too few words for the gate. Its sender wants the
 //! lessons that contain it.
 
-use super::{Scored, Source};
+use super::{HitSource, Scored};
 
 /// Puts the best literal match ahead of a lesson that scored the same.
 const LEAD: f32 = 0.001;
 
 /// Lets the `literal` matches pass the gate, and raises their scores until the best of them is first.
-pub(super) fn promote(all: &mut [Scored], literal: &[Source]) {
+pub(super) fn promote(all: &mut [Scored], literal: &[HitSource]) {
     let best = |is_literal: bool| {
         let group = all.iter().filter(|scored| literal.contains(&scored.source) == is_literal);
         group.map(|scored| scored.fused).fold(0.0, f32::max)

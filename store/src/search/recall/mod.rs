@@ -37,7 +37,7 @@ pub(crate) use ranker::{Document, Lookups, erase_in_closed_spaces, has_space, li
 pub use ranker::{Ranker, RankerError};
 pub(crate) use rescoring::{gate_decided, is_decisive};
 pub use shared::SharedRanker;
-pub use types::{External, Keys, Prepared, QueryReading, RankOptions, Ranked, Scored, Source};
+pub use types::{External, HitSource, Keys, Prepared, QueryReading, RankOptions, Ranked, Scored};
 pub(crate) use types::{ExternalVectors, Versions};
 
 use serde::{Deserialize, Serialize};

@@ -2,7 +2,7 @@
 //!
 //! An index breaks ties by slot, which differs between nodes. Lessons that follow one template often tie.
 
-use super::Source;
+use super::HitSource;
 
 /// The candidates among which a long tie is broken.
 const MAX_TIED: usize = 1_024;
@@ -20,11 +20,11 @@ pub(super) fn fetch(size: usize, search: impl Fn(usize) -> Pool) -> Pool {
 }
 
 /// The best `size` slots. `tie` orders equal scores, smaller first.
-pub(super) fn cut(mut pool: Pool, size: usize, tie: Option<&dyn Fn(Source) -> [u8; 32]>) -> Vec<u32> {
+pub(super) fn cut(mut pool: Pool, size: usize, tie: Option<&dyn Fn(HitSource) -> [u8; 32]>) -> Vec<u32> {
     if let Some(tie) = tie
         && pool.len() > size
     {
-        pool.sort_by_cached_key(|(slot, _)| tie(Source::Slot(*slot)));
+        pool.sort_by_cached_key(|(slot, _)| tie(HitSource::Slot(*slot)));
         pool.sort_by(|(_, a), (_, b)| b.total_cmp(a));
     }
     pool.into_iter().take(size).map(|(slot, _)| slot).collect()

@@ -8,17 +8,22 @@ use std::sync::Arc;
 
 use ndarray::ArrayView1;
 
-use super::candidate_cache::CandidateCache;
-use super::gate::Gate;
-use super::language::{EnglishTerms, has_english_terms};
-use super::lead::{EXAMINED, LeadRule, unmet_rise};
-use super::passages::Passages;
-use super::scoring::{Candidate, Pair, Scorer, cosines};
-use super::select::{Similarity, choose};
-use super::types::{
-    External, ExternalVectors, Keys, Prepared, QueryReading, RankOptions, Ranked, Scored, Source, Versions,
+use super::{
+    EmptyReason,
+    candidate_cache::CandidateCache,
+    excerpts,
+    gate::Gate,
+    is_gated, keywords,
+    language::{EnglishTerms, has_english_terms},
+    lead::{EXAMINED, LeadRule, unmet_rise},
+    passages::Passages,
+    pool, rescoring,
+    scoring::{Candidate, Pair, Scorer, cosines},
+    select::{Similarity, choose},
+    types::{
+        External, ExternalVectors, HitSource, Keys, Prepared, QueryReading, RankOptions, Ranked, Scored, Versions,
+    },
 };
-use super::{EmptyReason, excerpts, is_gated, keywords, pool, rescoring};
 use crate::parallel;
 use crate::search::embed::{EmbedError, Embedder, EmbedderIdentity};
 use crate::search::index::dense::SlotSet;
@@ -126,7 +131,7 @@ pub(crate) struct Lookups<'a> {
     /// With these, a gated ranking also abstains if the first hit's [lead](super::LeadRule) is too small.
     pub versions: Option<Versions<'a>>,
     /// Gives a lesson's task and text, in which [keywords](super::keywords) are matched literally.
-    pub text: Option<&'a dyn Fn(Source) -> Option<String>>,
+    pub text: Option<&'a dyn Fn(HitSource) -> Option<String>>,
     /// Keeps the candidates for the query's next ranking.
     pub candidates: Option<&'a CandidateCache>,
 }
@@ -151,7 +156,7 @@ struct ExternalCandidates {
 /// The selected hits, in order.
 struct Selection {
     hits: Vec<Scored>,
-    folded: Vec<Vec<Source>>,
+    folded: Vec<Vec<HitSource>>,
     pool: Vec<u32>,
     nearest: Option<Scored>,
     /// Whether lessons passed the gate, but none of them stood out.
@@ -511,14 +516,14 @@ impl Ranker {
     }
 
     /// Compares an English lesson with a query, in the ranker's own space. Only an external lesson is embedded.
-    fn compare(&self, scorer: &Scorer<'_>, source: Source, externals: &[External<'_>]) -> Option<Pair> {
+    fn compare(&self, scorer: &Scorer<'_>, source: HitSource, externals: &[External<'_>]) -> Option<Pair> {
         let mut pair = Pair { is_english: true, ..Pair::default() };
         match source {
-            Source::Slot(slot) => {
+            HitSource::Slot(slot) => {
                 pair.length = self.lexical.count_terms(&scorer.words, slot, &mut pair.counts);
                 self.space.dense.similarities(scorer.vectors, slot, &mut pair.cosines);
             }
-            Source::External(at) => {
+            HitSource::External(at) => {
                 let external = externals.get(at)?;
                 let texts = [external.task, external.text];
                 let terms = TermCounts::new(&texts);
@@ -659,7 +664,7 @@ impl Ranker {
             pair.is_english = is_english.as_ref().is_some_and(|is_english| is_english(slot, pair.length));
             // Compare both of the slot's vectors: the search may have found the less similar one.
             probe.space.dense.similarities(probe.scorer.vectors, slot, &mut pair.cosines);
-            probe.scorer.candidate(Source::Slot(slot), &pair, options.weight.map_or(1.0, |weight| weight(slot)))
+            probe.scorer.candidate(HitSource::Slot(slot), &pair, options.weight.map_or(1.0, |weight| weight(slot)))
         };
         slots.iter().enumerate().map(candidate).collect()
     }
@@ -682,7 +687,7 @@ impl Ranker {
         let mut all: Vec<Scored> = competing().map(score).collect();
         let text_of = |source| lookups.text?(source);
         let is_literal = |source| text_of(source).is_some_and(|text| probe.scorer.query.are_keywords_of(&text));
-        let literal: Vec<Source> =
+        let literal: Vec<HitSource> =
             competing().filter(|it| it.may_be_literal && is_literal(it.source)).map(|it| it.source).collect();
         let mut rise = None;
         if !literal.is_empty() {
@@ -778,8 +783,10 @@ impl<'a> CandidateFeatures<'a> {
     /// A candidate's text vector, or its task vector if there is none.
     fn vector(&self, place: usize) -> Option<ArrayView1<'_, f32>> {
         let load = || match self.candidates[place].source {
-            Source::Slot(slot) => self.space.dense.last_vector(slot),
-            Source::External(at) => self.outside.vectors.get(2 * at..2 * at + 2)?.iter().flatten().next_back().cloned(),
+            HitSource::Slot(slot) => self.space.dense.last_vector(slot),
+            HitSource::External(at) => {
+                self.outside.vectors.get(2 * at..2 * at + 2)?.iter().flatten().next_back().cloned()
+            }
         };
         self.vectors[place].get_or_init(load).as_ref().map(ArrayView1::from)
     }
@@ -788,8 +795,10 @@ impl<'a> CandidateFeatures<'a> {
         let Self { ranker, outside, candidates, bags, strangers, term_weights, .. } = self;
         let mut load = |place: usize| {
             let bag = match candidates[place].source {
-                Source::Slot(slot) => ranker.lexical.bag(slot),
-                Source::External(at) => outside.counts.get(at).map(|counts| ranker.lexical.bag_of(counts, strangers)),
+                HitSource::Slot(slot) => ranker.lexical.bag(slot),
+                HitSource::External(at) => {
+                    outside.counts.get(at).map(|counts| ranker.lexical.bag_of(counts, strangers))
+                }
             };
             ranker.lexical.weigh_bag(&bag.unwrap_or_default(), ranker.lessons(), term_weights)
         };
@@ -827,7 +836,7 @@ fn external_candidates(
         let cosines = cosines(scorer.vectors, vectors.get(2 * at..2 * at + 2).unwrap_or_default());
         let is_english = query.is_english() || has_english_terms(counts);
         let pair = Pair { cosines, counts: query.terms.counts_in(counts), length: counts.length(), is_english };
-        scorer.candidate(Source::External(at), &pair, external.weight)
+        scorer.candidate(HitSource::External(at), &pair, external.weight)
     };
     externals.iter().zip(counts).enumerate().map(candidate).collect()
 }
@@ -840,7 +849,7 @@ fn best_bm25(scores: impl Iterator<Item = f32>) -> f32 {
     scores.fold(0.0, f32::max)
 }
 
-pub(super) fn better_first(a: &Scored, b: &Scored, tie: Option<&dyn Fn(Source) -> [u8; 32]>) -> Ordering {
+pub(super) fn better_first(a: &Scored, b: &Scored, tie: Option<&dyn Fn(HitSource) -> [u8; 32]>) -> Ordering {
     let by_key = || tie.map_or(Ordering::Equal, |key| key(a.source).cmp(&key(b.source)));
     b.score.total_cmp(&a.score).then_with(by_key).then(a.source.cmp(&b.source))
 }

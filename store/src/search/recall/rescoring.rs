@@ -3,7 +3,7 @@
 //! The constants are for `granite-embedding-30m-english`. `store/benches/recall/README.md` has their results.
 
 use super::{
-    LeadRule, Ranked, Scored, Source,
+    HitSource, LeadRule, Ranked, Scored,
     gate::{Reading, Spread},
     is_gated,
 };
@@ -30,7 +30,7 @@ pub(crate) fn is_decisive(hits: &[Scored]) -> bool {
 
 /// Applies the gate to an ungated ranking whose first hit is decisive or literal, and so meets the lead rule.
 pub(crate) fn gate_decided(first: Ranked, min_score: Option<f32>) -> Ranked {
-    let mut hits: Vec<(Scored, Vec<Source>)> = first.hits.into_iter().zip(first.folded).collect();
+    let mut hits: Vec<(Scored, Vec<HitSource>)> = first.hits.into_iter().zip(first.folded).collect();
     hits.retain(|(scored, _)| passes(scored, min_score));
     let (hits, folded) = hits.into_iter().unzip();
     Ranked { hits, folded, ..first }
@@ -60,7 +60,7 @@ pub(super) fn rescore(
     min_score: Option<f32>,
     unmet_rise: impl Fn(&[Scored]) -> Option<f32>,
 ) -> Ranked {
-    let mut hits: Vec<(Scored, Vec<Source>)> = first.hits.into_iter().zip(first.folded).collect();
+    let mut hits: Vec<(Scored, Vec<HitSource>)> = first.hits.into_iter().zip(first.folded).collect();
     let mut rest = hits.split_off(cosines.len().min(hits.len()));
     for ((scored, _), cosine) in hits.iter_mut().zip(cosines) {
         *scored = rescored(scored, *cosine);

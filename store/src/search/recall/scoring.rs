@@ -8,7 +8,7 @@ use super::{
     language::{Language, lacks_script},
     passages::{Passage, Passages, Word},
     surprisal::{self, Chance},
-    types::{Scored, Source},
+    types::{HitSource, Scored},
 };
 use crate::search::index::lexical::Weighed;
 
@@ -35,7 +35,7 @@ impl Pair {
 /// A lesson's scores before the best BM25 is known.
 #[derive(Clone, Copy)]
 pub(super) struct Candidate {
-    pub source: Source,
+    pub source: HitSource,
     pub dense: Option<f32>,
     /// The best [similarity](Scorer::similarity) to a passage.
     pub similarity: Option<f32>,
@@ -84,7 +84,7 @@ impl<'q> Scorer<'q> {
         self.vectors.iter().any(Option::is_some)
     }
 
-    pub fn candidate(&self, source: Source, pair: &Pair, weight: f32) -> Candidate {
+    pub fn candidate(&self, source: HitSource, pair: &Pair, weight: f32) -> Candidate {
         let present = self.query.terms.present(&pair.counts);
         let (mut evidence, mut best_margin, mut similarity) = (Evidence::NONE, f32::NEG_INFINITY, None);
         for (at, passage) in self.query.all.iter().enumerate() {

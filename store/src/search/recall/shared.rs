@@ -6,12 +6,14 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use super::gate::Gate;
-use super::language::has_english_terms;
-use super::passages::Passages;
-use super::ranker::{RankerError, better_first};
-use super::scoring::{Pair, Scorer, cosines, normalised};
-use super::types::{Scored, Source};
+use super::{
+    gate::Gate,
+    language::has_english_terms,
+    passages::Passages,
+    ranker::{RankerError, better_first},
+    scoring::{Pair, Scorer, cosines, normalised},
+    types::{HitSource, Scored},
+};
 use crate::search::embed::{EmbedError, Embedder};
 use crate::search::index::lexical::TermCounts;
 
@@ -126,9 +128,9 @@ impl SharedRanker {
             .filter(|(_, _, weight, _)| *weight > 0.0)
             .collect();
         let best = eligible.iter().map(|(.., bm25)| *bm25).fold(0.0, f32::max);
-        let by_slot = |source: Source| match source {
-            Source::Slot(slot) => tie(slot),
-            Source::External(_) => [0; 32],
+        let by_slot = |source: HitSource| match source {
+            HitSource::Slot(slot) => tie(slot),
+            HitSource::External(_) => [0; 32],
         };
         let mut passed: Vec<Scored> = Vec::new();
         for &(slot, pair, weight, bm25) in &eligible {
@@ -137,7 +139,8 @@ impl SharedRanker {
             if passed.len() == k && passed.last().is_none_or(|last| score < last.score) {
                 continue;
             }
-            let scored = scorer.score(&scorer.candidate(Source::Slot(slot), pair, weight), best, eligible.len(), false);
+            let scored =
+                scorer.score(&scorer.candidate(HitSource::Slot(slot), pair, weight), best, eligible.len(), false);
             if is_wanted(&scored) {
                 let at = passed.partition_point(|other| better_first(other, &scored, Some(&by_slot)).is_lt());
                 passed.insert(at, scored);
@@ -215,8 +218,8 @@ mod tests {
                         weight: Some(&weight),
                         filter: Some(&open),
                         tie: Some(&|source| match source {
-                            Source::Slot(slot) => tie(slot),
-                            Source::External(_) => [0; 32],
+                            HitSource::Slot(slot) => tie(slot),
+                            HitSource::External(_) => [0; 32],
                         }),
                         ..RankOptions::default()
                     },

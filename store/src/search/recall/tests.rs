@@ -7,10 +7,9 @@ use std::sync::{
 
 use proptest::prelude::*;
 
-use super::gate::Gate;
 use super::{
-    CandidateCache, DENSE_SHARE, EmptyReason, External, LEXICAL_SHARE, Lookups, Passages, RankOptions, Ranked, Ranker,
-    Source,
+    CandidateCache, DENSE_SHARE, EmptyReason, External, HitSource, LEXICAL_SHARE, Lookups, Passages, RankOptions,
+    Ranked, Ranker, gate::Gate,
 };
 use crate::search::embed::{BuiltinEmbedder, EmbedError, Embedder, EmbedderIdentity};
 use crate::search::index::{dense::SlotSet, lexical::Statistics};
@@ -199,7 +198,7 @@ fn lessons_of_others_are_scored_as_if_they_were_held() {
     assert_eq!(held.len(), mixed.len());
     for (a, b) in held.iter().zip(&mixed) {
         assert!((a.score - b.score).abs() < 1e-5);
-        assert_eq!(b.source, if a.slot() == Some(1) { Source::External(0) } else { a.source });
+        assert_eq!(b.source, if a.slot() == Some(1) { HitSource::External(0) } else { a.source });
     }
 }
 
@@ -208,7 +207,7 @@ fn lessons_of_others_answer_where_there_are_none_of_ones_own() {
     let external = External { task: LESSONS[3].0, text: LESSONS[3].1, weight: 1.0 };
     let foreign = External { task: LESSONS[2].0, text: LESSONS[2].1, weight: 1.0 };
     let ranked = empty().rank_with("my disk is full", &RankOptions::default(), &[foreign, external]);
-    assert_eq!(ranked.hits[0].source, Source::External(1));
+    assert_eq!(ranked.hits[0].source, HitSource::External(1));
     let distrusted = External { weight: 0.0, ..external };
     let ranked = empty().rank_with("my disk is full", &RankOptions::default(), &[foreign, distrusted]);
     assert_eq!(ranked.reason, Some(EmptyReason::Filtered));
@@ -317,21 +316,21 @@ const QUERY: &str = "check the travel insurance before cancelling a flight reser
 
 #[test]
 fn near_duplicates_are_shown_as_one_that_names_the_others() {
-    let any = |_: Source, _: Source| true;
+    let any = |_: HitSource, _: HitSource| true;
     let options = RankOptions { k: 4, min_score: Some(-1.0), may_fold: Some(&any), ..RankOptions::default() };
     let ranked = copies().rank(QUERY, &options);
     assert_eq!(ranked.hits.len(), 3);
-    let folded: Vec<Vec<Source>> = ranked.folded;
+    let folded: Vec<Vec<HitSource>> = ranked.folded;
     let first = ranked.hits[0].slot().unwrap();
     assert!(first < 2);
-    assert_eq!(folded, [vec![Source::Slot(1 - first)], vec![], vec![]]);
+    assert_eq!(folded, [vec![HitSource::Slot(1 - first)], vec![], vec![]]);
 }
 
 #[test]
 fn near_duplicates_stay_apart_where_the_caller_says_so() {
     let options = RankOptions { k: 4, min_score: Some(-1.0), ..RankOptions::default() };
     assert_eq!(copies().rank(QUERY, &options).hits.len(), 4);
-    let never = |_: Source, _: Source| false;
+    let never = |_: HitSource, _: HitSource| false;
     assert_eq!(copies().rank(QUERY, &RankOptions { may_fold: Some(&never), ..options }).hits.len(), 4);
 }
 
@@ -340,10 +339,10 @@ fn a_copy_from_elsewhere_folds_into_the_one_held() {
     let mut ranker = empty();
     ranker.add(7, COPIES[0].0, COPIES[0].1).unwrap();
     let copy = External { task: COPIES[1].0, text: COPIES[1].1, weight: 0.5 };
-    let any = |_: Source, _: Source| true;
+    let any = |_: HitSource, _: HitSource| true;
     let options = RankOptions { k: 4, may_fold: Some(&any), ..RankOptions::default() };
     let ranked = ranker.rank_with(QUERY, &options, &[copy]);
-    assert_eq!((slots(&ranked), ranked.folded), (vec![7], vec![vec![Source::External(0)]]));
+    assert_eq!((slots(&ranked), ranked.folded), (vec![7], vec![vec![HitSource::External(0)]]));
 }
 
 #[test]

@@ -47,7 +47,7 @@ pub struct External<'a> {
 
 /// Where a scored lesson is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Source {
+pub enum HitSource {
     /// In the index, under this slot.
     Slot(u32),
     /// An index into the external lessons passed to the ranker.
@@ -58,7 +58,7 @@ pub enum Source {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Scored {
     /// Which lesson.
-    pub source: Source,
+    pub source: HitSource,
     /// `fused` times `weight`; at most 1 times the weight.
     pub score: f32,
     /// `0.75 × dense + 0.25 × lexical`, or `lexical` alone where the query has no vector. In a language that the
@@ -80,13 +80,13 @@ pub struct Scored {
     pub relevant: bool,
 }
 
-impl Source {
+impl HitSource {
     /// The slot, for a lesson in the index.
     #[must_use]
     pub fn slot(self) -> Option<u32> {
         match self {
-            Source::Slot(slot) => Some(slot),
-            Source::External(_) => None,
+            HitSource::Slot(slot) => Some(slot),
+            HitSource::External(_) => None,
         }
     }
 }
@@ -121,14 +121,14 @@ pub struct RankOptions<'a> {
     /// Multiplies a slot's score, by standing for example; `None` for 1. Not positive: excluded.
     pub weight: Option<&'a dyn Fn(u32) -> f32>,
     /// A tie-breaker, smaller first. It should be the same on every node. `None` uses arrival order.
-    pub tie: Option<&'a dyn Fn(Source) -> [u8; 32]>,
+    pub tie: Option<&'a dyn Fn(HitSource) -> [u8; 32]>,
     /// The weight of diversity relative to score, 0 to 1: maximal marginal relevance (Carbonell and Goldstein, SIGIR
     /// 1998).
     pub diversity: f32,
     /// A cheap check of whether two lessons may be folded into one hit. `None` disables folding.
-    pub may_fold: Option<&'a dyn Fn(Source, Source) -> bool>,
+    pub may_fold: Option<&'a dyn Fn(HitSource, HitSource) -> bool>,
     /// The final check before folding two lessons with similar vectors and terms. `None` accepts all such pairs.
-    pub says_same: Option<&'a dyn Fn(Source, Source) -> bool>,
+    pub says_same: Option<&'a dyn Fn(HitSource, HitSource) -> bool>,
     /// Ranks in an external embedder's space with these vectors. `None` uses the ranker's own embedder.
     pub prepared: Option<&'a Prepared>,
     /// Whether an empty result may be reported as [`EmptyReason::Filtered`], which can cost a second search.
@@ -154,7 +154,7 @@ impl Default for RankOptions<'_> {
 }
 
 /// Gives the other versions of a lesson, including its rivals.
-pub(crate) type Versions<'a> = &'a dyn Fn(Source) -> Vec<Source>;
+pub(crate) type Versions<'a> = &'a dyn Fn(HitSource) -> Vec<HitSource>;
 
 /// The result of ranking.
 #[derive(Debug, Default)]
@@ -162,7 +162,7 @@ pub struct Ranked {
     /// Best first, with ties broken by [`RankOptions::tie`] and then by source. With diversity, in selection order.
     pub hits: Vec<Scored>,
     /// For each hit, the duplicates folded into it, best first.
-    pub folded: Vec<Vec<Source>>,
+    pub folded: Vec<Vec<HitSource>>,
     /// The slots among which the hits were chosen.
     pub pool: Vec<u32>,
     /// For an empty result: the eligible lesson that came closest to passing the gate.

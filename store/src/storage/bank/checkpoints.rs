@@ -18,12 +18,14 @@ use crate::{
     storage::{
         error::{ReadError, WriteError},
         frame::{HEADER_BYTES, Key, Tree},
-        runs::log::{
-            Branch, Checkpoint, Ended, Ending, Head, Lease, MAX_ENDED_KEPT, MAX_LOG_BYTES, MAX_RUN_STEPS, MAX_STARTED,
-            MAX_STEP_BYTES, Mark, NewRun, Recorded, RunError, RunId, RunInfo, RunLogEntry, StepDone, Uncertain,
-            mark_hash,
+        runs::{
+            log::{
+                Branch, Checkpoint, EndOfRun, Ended, Head, Lease, MAX_ENDED_KEPT, MAX_LOG_BYTES, MAX_RUN_STEPS,
+                MAX_STARTED, MAX_STEP_BYTES, Mark, NewRun, Recorded, RunError, RunId, RunInfo, RunLogEntry, StepDone,
+                Uncertain, mark_hash,
+            },
+            state::{check_stored_name, is_state, max_open},
         },
-        runs::state::{check_stored_name, is_state, max_open},
     },
 };
 
@@ -159,7 +161,7 @@ impl Plan<'_> {
     }
 
     /// Ends a run and forgets the oldest ended ones beyond the limit.
-    fn end_run(&mut self, ending: &Ending, at_ms: u64) -> Result<(), RunError> {
+    fn end_run(&mut self, ending: &EndOfRun, at_ms: u64) -> Result<(), RunError> {
         let index = self.index;
         let state = index.logs.leased(&ending.lease)?;
         if state.state() != ending.state {
@@ -435,7 +437,7 @@ impl Store {
     ///
     /// # Errors
     /// State unchanged, except after [`WriteError::Stopped`], where the on-disk state is uncertain.
-    pub fn end_run(&self, keypair: &Keypair, at_ms: u64, batch: Batch, ending: &Ending) -> Result<Written, RunError> {
+    pub fn end_run(&self, keypair: &Keypair, at_ms: u64, batch: Batch, ending: &EndOfRun) -> Result<Written, RunError> {
         self.end_run_with(keypair, at_ms, batch, &[], ending)
     }
 
@@ -449,7 +451,7 @@ impl Store {
         at_ms: u64,
         batch: Batch,
         settings: &[(String, Vec<u8>)],
-        ending: &Ending,
+        ending: &EndOfRun,
     ) -> Result<Written, RunError> {
         unreserved(settings)?;
         let bank = self.index().logs.get(&ending.lease.name)?.head.bank;
@@ -461,7 +463,7 @@ impl Store {
     }
 
     /// Durably ends a run and erases its steps, without keeping a finished run.
-    pub fn discard_run(&self, ending: &Ending, at_ms: u64) -> Result<(), RunError> {
+    pub fn discard_run(&self, ending: &EndOfRun, at_ms: u64) -> Result<(), RunError> {
         self.log_group(|plan, _| plan.end_run(ending, at_ms))
     }
 

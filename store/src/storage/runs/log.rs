@@ -393,7 +393,7 @@ pub struct StepDone {
 
 /// How a run is to end.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Ending {
+pub struct EndOfRun {
     /// The caller's lease.
     pub lease: Lease,
     /// The state that the finished run was made from.

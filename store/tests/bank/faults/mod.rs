@@ -12,7 +12,7 @@ use std::{env, fs, io::Write, path::Path, process::Command};
 use folklore_protocol::{Claim, Outcome, Record};
 use folklore_store::storage::{
     bank::{Batch, Incoming, OpenOptions, Opened, Store},
-    runs::log::{Ending, Lease},
+    runs::log::{EndOfRun, Lease},
 };
 
 use self::{
@@ -73,7 +73,7 @@ fn operate(store: &Store, n: u32) {
             let done = store.record_step(&lease, step, &long_action(n, (n * 500) as usize), 1).unwrap();
             if step == STEPS_A_RUN {
                 let (state, digest) = (done.state, [n as u8; 32]);
-                let ending = Ending { lease, state, outcome: Outcome::Success, digest };
+                let ending = EndOfRun { lease, state, outcome: Outcome::Success, digest };
                 store.end_run(&me, 1, Batch::default(), &ending).map(drop).unwrap();
             }
         }

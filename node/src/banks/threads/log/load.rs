@@ -8,7 +8,7 @@ use super::{LogError, ThreadLog, open, parse_header};
 use crate::banks::threads::{
     Listing,
     loss::Loss,
-    records::{self, COMMIT_BYTES, Kind, Place, Records},
+    records::{self, COMMIT_BYTES, Kind, RecordPosition, Records},
 };
 
 /// What a pass over a file has found, besides its items.
@@ -81,7 +81,13 @@ impl ThreadLog {
 
     /// Returns false if the record cannot be used. After damage, an item may lack its chunks, or be a part of another
     /// item's data that looks like a record.
-    fn load_record(&mut self, place: Place, id: ItemId, payload: &[u8], is_suspect: bool) -> Result<bool, LogError> {
+    fn load_record(
+        &mut self,
+        place: RecordPosition,
+        id: ItemId,
+        payload: &[u8],
+        is_suspect: bool,
+    ) -> Result<bool, LogError> {
         match place.kind {
             Kind::Header if place.offset > 0 => return Ok(false),
             Kind::Header => return Ok(parse_header(payload)?.as_ref() == Some(&self.id)),

@@ -6,7 +6,7 @@ use super::Queue;
 use crate::{
     api::ApiResult,
     conversations::{
-        Ending, Event, Kind, Origin, Reply,
+        ConversationEnd, Event, EventKind, EventReply, Origin,
         event::redacted_action,
         gateways::{GapCause, GatewayCall, GatewayReply, GatewayRequest, RunTag},
         placement::{self, Placement},
@@ -26,7 +26,7 @@ pub(in crate::interfaces::gateway) enum Message {
     Event(Box<Event>),
     Receipt(Box<SaveReceipt>),
     /// An end that no grader waits for.
-    End(Box<Ending>),
+    End(Box<ConversationEnd>),
     /// Some of the run's steps are lost.
     Gap,
 }
@@ -114,7 +114,7 @@ fn redact_receipt(receipt: &mut Receipt) {
 
 /// Redacts the model's words as a file does.
 fn redact_words(text: &mut String) {
-    let mut event = Event::new(String::new(), Origin::default(), Kind::TurnEnd);
+    let mut event = Event::new(String::new(), Origin::default(), EventKind::TurnEnd);
     event.said.push(std::mem::take(text));
     event.mark_altered();
     event.redact();
@@ -139,7 +139,7 @@ impl Queue {
             Message::End(ending) => self.relay.end(*ending).await.is_some(),
             Message::Gap => self.call(GatewayCall::Gap { run: entry.run, cause: entry.gap_cause }).await.is_some(),
         };
-        if is_answered { Posted::Answered(Reply::default()) } else { Posted::Unanswered }
+        if is_answered { Posted::Answered(EventReply::default()) } else { Posted::Unanswered }
     }
 
     /// Posts a message that has waited, so that other gateways may have earlier or later parts of its run.

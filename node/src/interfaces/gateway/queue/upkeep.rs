@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 use super::{Queue, RETRY_INTERVAL};
 use crate::{
     conversations::gateways::{GatewayCall, GatewayReply, GatewayRequest, POLL, ROUTE, RunTag},
-    interfaces::client::{CallError, Client},
+    interfaces::client::{Client, DaemonCallError},
     timing,
 };
 
@@ -21,8 +21,8 @@ const STOP_GRACE: Duration = Duration::from_secs(8);
 /// How long it then waits for the disk, or for the daemon to note that this gateway has left.
 const LEAVE_WAIT: Duration = Duration::from_secs(2);
 
-async fn post(client: &Client, request: &GatewayRequest) -> Result<GatewayReply, CallError> {
-    timeout(2 * POLL, client.try_post(ROUTE, request)).await.unwrap_or(Err(CallError::Unresponsive))
+async fn post(client: &Client, request: &GatewayRequest) -> Result<GatewayReply, DaemonCallError> {
+    timeout(2 * POLL, client.try_post(ROUTE, request)).await.unwrap_or(Err(DaemonCallError::Unresponsive))
 }
 
 impl Queue {
@@ -79,7 +79,7 @@ impl Queue {
         loop {
             let mut pause = RETRY_INTERVAL;
             if let Some(client) = self.relay.running_client()
-                && let Err(CallError::Status(_, Some(_))) = self.report_to(&client).await
+                && let Err(DaemonCallError::Status(_, Some(_))) = self.report_to(&client).await
             {
                 pause = IDLE_INTERVAL;
             }
@@ -88,7 +88,7 @@ impl Queue {
     }
 
     /// Reports the unsent runs whenever the daemon asks, and follows its lessons' changes, until a call fails.
-    async fn report_to(&self, client: &Client) -> Result<Infallible, CallError> {
+    async fn report_to(&self, client: &Client) -> Result<Infallible, DaemonCallError> {
         let mut round = 0;
         // No daemon has this one, so the texts are confirmed after each restart.
         let mut revision = u64::MAX;

@@ -15,7 +15,7 @@ use super::{
     translation::{Call, Translation},
 };
 use crate::{
-    conversations::{Kind, digest},
+    conversations::{EventKind, digest},
     interfaces::hooks::client_error::MissingField,
     workspace::coding_agents::hook_events::GEMINI_SUBAGENT_TOOL,
 };
@@ -101,7 +101,7 @@ fn end_subagent(events: &mut Translation<'_>) -> Result<(), MissingField> {
     let task = task(&call.arguments["prompt"]);
     if let Some(at) = events.state.subagents.iter().position(|(key, _)| *key == digest(&[task])) {
         events.subagent = Some(events.state.subagents.remove(at).1);
-        events.add(Kind::TurnEnd);
+        events.add(EventKind::TurnEnd);
         events.subagent = None;
     }
     let arguments = with_prompt(call.arguments, task.into());

@@ -1,10 +1,10 @@
 //! What a dialect reports of one hook call, before the project of each event is known.
 
-use crate::conversations::Kind;
+use crate::conversations::EventKind;
 
 /// An event without its origin.
 pub(in crate::interfaces::hooks) struct Report {
-    pub kind: Kind,
+    pub kind: EventKind,
     pub call_id: Option<String>,
     pub subagent: Option<String>,
     /// What the assistant said before the event.
@@ -14,7 +14,7 @@ pub(in crate::interfaces::hooks) struct Report {
 }
 
 impl Report {
-    pub fn new(kind: Kind, subagent: Option<String>) -> Self {
+    pub fn new(kind: EventKind, subagent: Option<String>) -> Self {
         Self { kind, call_id: None, subagent, directory: None, said: Vec::new() }
     }
 }

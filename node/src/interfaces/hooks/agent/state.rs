@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use super::{transcript, visits::Itinerary};
 use crate::{
     config::private_files::{self as files, HOOKS_DIR},
-    conversations::{Event, Kind, digest},
+    conversations::{Event, EventKind, digest},
     workspace::coding_agents::Agent,
 };
 
@@ -62,9 +62,10 @@ impl Background {
 
 /// An action as a queued event would hold it.
 fn redacted(action: String) -> Option<String> {
-    let mut event = Event::new(String::new(), Default::default(), Kind::Tool { action, observation: String::new() });
+    let mut event =
+        Event::new(String::new(), Default::default(), EventKind::Tool { action, observation: String::new() });
     event.redact();
-    if let Kind::Tool { action, .. } = event.kind { Some(action) } else { None }
+    if let EventKind::Tool { action, .. } = event.kind { Some(action) } else { None }
 }
 
 impl State {

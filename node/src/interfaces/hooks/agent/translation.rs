@@ -12,7 +12,7 @@ use super::{
     text, words,
 };
 use crate::{
-    conversations::Kind,
+    conversations::EventKind,
     interfaces::hooks::client_error::MissingField,
     workspace::project::{Project, touches_excluded_folder},
 };
@@ -70,16 +70,16 @@ impl<'a> Translation<'a> {
     pub fn add_payload(&mut self) -> Result<(), MissingField> {
         let json = self.input.json;
         match self.input.event_name {
-            "SessionStart" if json["source"] == "compact" => self.add(Kind::Compacted),
-            "SessionStart" | "sessionStart" => self.add(Kind::SessionStart),
-            "SubagentStart" => self.add(Kind::SubagentStart { text: String::new() }),
+            "SessionStart" if json["source"] == "compact" => self.add(EventKind::Compacted),
+            "SessionStart" | "sessionStart" => self.add(EventKind::SessionStart),
+            "SubagentStart" => self.add(EventKind::SubagentStart { text: String::new() }),
             "UserPromptSubmit" | "BeforeAgent" | "beforeSubmitPrompt" => self.add_prompt(self.prompt()?),
             "PostToolUse" | "AfterTool" => self.add_payload_call(&json["tool_response"], false)?,
             "postToolUse" => self.add_payload_call(&json["tool_output"], false)?,
             "PostToolUseFailure" => self.add_payload_call(&json["error"], true)?,
             "postToolUseFailure" => self.add_payload_call(&json["error_message"], true)?,
-            _ if self.input.ends_turn() => self.add(Kind::TurnEnd),
-            _ if self.input.ends_session() => self.add(Kind::SessionEnd),
+            _ if self.input.ends_turn() => self.add(EventKind::TurnEnd),
+            _ if self.input.ends_session() => self.add(EventKind::SessionEnd),
             _ => {}
         }
         Ok(())
@@ -94,7 +94,7 @@ impl<'a> Translation<'a> {
         Ok(Call { id: text(json, "tool_use_id").ok(), tool: text(json, "tool_name")?, arguments: &json["tool_input"] })
     }
 
-    pub fn add(&mut self, kind: Kind) {
+    pub fn add(&mut self, kind: EventKind) {
         self.reports.push(Report::new(kind, self.subagent.clone()));
     }
 
@@ -103,9 +103,9 @@ impl<'a> Translation<'a> {
         let text = steps::user_text(prompt);
         if self.subagent.is_some() {
             let is_excluded = touches_excluded_folder(&self.input.folders, &Value::Null, &text);
-            self.add(Kind::SubagentStart { text: if is_excluded { String::new() } else { text } });
+            self.add(EventKind::SubagentStart { text: if is_excluded { String::new() } else { text } });
         } else if !text.is_empty() {
-            self.add(Kind::Prompt { text });
+            self.add(EventKind::Prompt { text });
         }
     }
 
@@ -165,7 +165,7 @@ impl<'a> Translation<'a> {
         self.reports.push(Report {
             call_id: id.map(String::from),
             directory: Project::directory_argument(arguments).map(String::from),
-            ..Report::new(Kind::Tool { action, observation }, self.subagent.clone())
+            ..Report::new(EventKind::Tool { action, observation }, self.subagent.clone())
         });
     }
 
@@ -200,10 +200,10 @@ impl<'a> Translation<'a> {
     pub fn finish(mut self) -> Vec<Report> {
         self.reports.drain(..self.excess());
         self.attach_words();
-        let is_answered = |last: &Report| matches!(last.kind, Kind::Prompt { .. } | Kind::Tool { .. });
+        let is_answered = |last: &Report| matches!(last.kind, EventKind::Prompt { .. } | EventKind::Tool { .. });
         if self.subagent.is_none() && self.state.compacted && self.reports.last().is_some_and(is_answered) {
             self.state.compacted = false;
-            self.reports.insert(0, Report::new(Kind::Compacted, None));
+            self.reports.insert(0, Report::new(EventKind::Compacted, None));
         }
         self.reports
     }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::report::Report;
 use crate::{
-    conversations::{Kind, Visit},
+    conversations::{EventKind, Visit},
     workspace::project::{Project, native},
 };
 
@@ -17,7 +17,7 @@ const MAX_VISITS: usize = 4;
 
 /// The project that an event is recorded under.
 #[derive(Clone)]
-pub(in crate::interfaces::hooks) struct Place {
+pub(in crate::interfaces::hooks) struct EventProject {
     pub project: Project,
     pub visit: Option<Visit>,
 }
@@ -42,12 +42,12 @@ impl Itinerary {
     /// Gives each report its place. The end of a turn or session is repeated for each place that waits for it.
     ///
     /// `current` is the project of `folder`, the client's working directory.
-    pub fn assign(&mut self, reports: Vec<Report>, current: &Project, folder: &Path) -> Vec<(Report, Place)> {
-        let mut here = Place { project: current.clone(), visit: None };
+    pub fn assign(&mut self, reports: Vec<Report>, current: &Project, folder: &Path) -> Vec<(Report, EventProject)> {
+        let mut here = EventProject { project: current.clone(), visit: None };
         let Some(first) = self.first_checkout(current) else {
             return reports.into_iter().map(|report| (report, here.clone())).collect();
         };
-        let visit = |project, moved| Place { project, visit: Some(Visit { from: first.names(), moved }) };
+        let visit = |project, moved| EventProject { project, visit: Some(Visit { from: first.names(), moved }) };
         if current.root != first.root
             && let Some(other) = first.other_entered(folder)
         {
@@ -59,12 +59,12 @@ impl Itinerary {
             if here.visit.is_some() || !self.visited.is_empty() {
                 report.said.clear();
             }
-            if matches!(report.kind, Kind::TurnEnd | Kind::SessionEnd) {
+            if matches!(report.kind, EventKind::TurnEnd | EventKind::SessionEnd) {
                 let mut places: Vec<_> =
                     self.end(&report.kind).iter().map(|it| visit(Project::of(&it.root), it.moved)).collect();
                 if here.visit.is_some() {
                     places.retain(|place| place.visit != here.visit || place.project.root != here.project.root);
-                    places.push(Place { project: first.clone(), visit: None });
+                    places.push(EventProject { project: first.clone(), visit: None });
                 }
                 for place in places {
                     placed.push((Report::new(report.kind.clone(), report.subagent.clone()), place));
@@ -93,7 +93,7 @@ impl Itinerary {
         Some(first)
     }
 
-    fn note(&mut self, Place { project, visit }: &Place) {
+    fn note(&mut self, EventProject { project, visit }: &EventProject) {
         let (Some(Visit { moved, .. }), Some(root)) = (visit, project.root.to_str()) else { return };
         let latest = Visited { root: root.into(), moved: *moved, is_in_this_turn: true };
         self.visited.retain(|it| it.root != latest.root || it.moved != latest.moved);
@@ -102,8 +102,9 @@ impl Itinerary {
     }
 
     /// The visits that the end of a turn or session concerns.
-    fn end(&mut self, kind: &Kind) -> Vec<Visited> {
-        let due = self.visited.iter().filter(|it| it.is_in_this_turn || *kind == Kind::SessionEnd).cloned().collect();
+    fn end(&mut self, kind: &EventKind) -> Vec<Visited> {
+        let due =
+            self.visited.iter().filter(|it| it.is_in_this_turn || *kind == EventKind::SessionEnd).cloned().collect();
         for visited in &mut self.visited {
             visited.is_in_this_turn = false;
         }
@@ -113,7 +114,7 @@ impl Itinerary {
 
 /// The project other than `own` that a step works in.
 fn reached(own: &Project, folder: &Path, report: &Report) -> Option<Project> {
-    let Kind::Tool { action, observation } = &report.kind else { return None };
+    let EventKind::Tool { action, observation } = &report.kind else { return None };
     // A refused call has no action, and is quoted in its observation.
     let action = if action.is_empty() { observation } else { action };
     match report.directory.as_deref().map(|directory| folder.join(native(directory))) {

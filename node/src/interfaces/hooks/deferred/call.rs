@@ -37,9 +37,9 @@ pub(crate) struct Daemon<'a> {
 }
 
 /// A subcommand and its arguments.
-pub(crate) struct Call(Vec<String>);
+pub(crate) struct DeferredCommand(Vec<String>);
 
-impl Call {
+impl DeferredCommand {
     /// The value of `AI_AGENT` while a hook repeats a call.
     pub const REPEATING_AGENT: &str = "folklore-hook";
 

@@ -9,7 +9,7 @@ use std::{
 
 use folklore_os::process;
 
-use super::call::{Call, Daemon};
+use super::call::{Daemon, DeferredCommand};
 use crate::{
     environment::Environment,
     interfaces::client::{detach, remote::Remote},
@@ -25,7 +25,7 @@ pub(super) enum Outcome {
 }
 
 pub(super) fn run(
-    call: &Call,
+    call: &DeferredCommand,
     daemon: Daemon<'_>,
     environment: Environment,
     folder: &Path,
@@ -35,7 +35,7 @@ pub(super) fn run(
     let mut command = detach::command(daemon.home)?;
     command.args(daemon.remote.map(Remote::flags).unwrap_or_default()).args(call.words()).current_dir(folder);
     // A rule that is taught like this must not count as the user's own.
-    command.env("AI_AGENT", Call::REPEATING_AGENT);
+    command.env("AI_AGENT", DeferredCommand::REPEATING_AGENT);
     command.env(Environment::VARIABLE, environment.to_string());
     command.stdout(output.try_clone()?).stderr(output.try_clone()?);
     let mut child = process::spawn_background(process::own_group(&mut command))?;

@@ -10,7 +10,7 @@ const CORRECTION_FAILURES: u32 = 100_000;
 
 /// What counts for an answer, or against it. The order of the variants is part of the stored format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Source {
+pub(super) enum AnswerEvidence {
     Pass,
     Expected,
     Table,
@@ -19,7 +19,7 @@ pub(super) enum Source {
     Correction,
 }
 
-impl Source {
+impl AnswerEvidence {
     pub fn is_against(self) -> bool {
         matches!(self, Self::Failure | Self::Correction)
     }
@@ -67,25 +67,25 @@ impl Account {
         self.is_decisive || self.own.is_far_from(self.published)
     }
 
-    pub fn count(&mut self, source: Source, rivals: &[Grades]) {
+    pub fn count(&mut self, source: AnswerEvidence, rivals: &[Grades]) {
         let before = self.total();
         // Weaker evidence does not renew an answer's place among stronger rivals, and neither does a repeated import.
         let may_take_lead = match source {
-            Source::Pass => {
+            AnswerEvidence::Pass => {
                 self.own.passes = self.own.passes.saturating_add(1);
                 before.expected == 0 && before.tables == 0 && before.unspecified == 0
             }
-            Source::Expected => {
+            AnswerEvidence::Expected => {
                 self.own.expected = self.own.expected.saturating_add(1);
                 self.own.overruled = before.failures;
                 true
             }
-            Source::Table if self.may_be_old_row(rivals) => return,
-            Source::Table => {
+            AnswerEvidence::Table if self.may_be_old_row(rivals) => return,
+            AnswerEvidence::Table => {
                 self.own.tables = 1;
                 before.expected == 0 && before.tables == 0
             }
-            Source::Failure | Source::Correction => {
+            AnswerEvidence::Failure | AnswerEvidence::Correction => {
                 // Failures that were overruled and then taken back must not cancel this one.
                 let known = before.failures.max(self.others.plus(self.published).failures);
                 let taken_back = before.overruled.saturating_sub(known);
@@ -113,13 +113,13 @@ impl Account {
         }
     }
 
-    pub fn take_back(&mut self, source: Source) {
+    pub fn take_back(&mut self, source: AnswerEvidence) {
         let own = &mut self.own;
         let count = match source {
-            Source::Failure | Source::Correction => &mut own.failures,
-            Source::Pass if own.passes > 0 => &mut own.passes,
-            Source::Expected if own.expected > 0 => &mut own.expected,
-            Source::Table if own.tables > 0 => &mut own.tables,
+            AnswerEvidence::Failure | AnswerEvidence::Correction => &mut own.failures,
+            AnswerEvidence::Pass if own.passes > 0 => &mut own.passes,
+            AnswerEvidence::Expected if own.expected > 0 => &mut own.expected,
+            AnswerEvidence::Table if own.tables > 0 => &mut own.tables,
             _ => &mut own.unspecified,
         };
         *count = count.saturating_sub(source.weight());

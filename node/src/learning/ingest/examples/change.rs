@@ -12,7 +12,7 @@ use parking_lot::MutexGuard;
 
 use super::{
     Examples,
-    account::{Account, Source},
+    account::{Account, AnswerEvidence},
     ledger,
 };
 use crate::{
@@ -108,13 +108,15 @@ impl<'a> Change<'a> {
     }
 
     /// Counts `source` for `example`. `None` if it must first pass again.
-    pub fn affirm(&mut self, example: &Example, source: Source) -> Result<Option<Affirmed>, NoExample> {
+    pub fn affirm(&mut self, example: &Example, source: AnswerEvidence) -> Result<Option<Affirmed>, NoExample> {
         let shard = self.shard_of(example);
         let (same, others) = self.versions(example);
         let mut account = match same.last() {
             Some((stored, assessment)) if self.was_removed(stored, assessment) => return Err(NoExample::Removed),
             Some((stored, assessment)) => self.account(shard, &stored.lesson, Some(&assessment.standing)),
-            None if source == Source::Pass && self.streaks.add(example) as usize + FREE_ANSWERS <= others.len() + 1 => {
+            None if source == AnswerEvidence::Pass
+                && self.streaks.add(example) as usize + FREE_ANSWERS <= others.len() + 1 =>
+            {
                 return Ok(None);
             }
             None => {
@@ -125,7 +127,7 @@ impl<'a> Change<'a> {
         self.streaks.end(example.key);
         let rivals = self.totals(&others);
         let was_current = account.leads(&rivals);
-        let is_correction = source == Source::Expected && !others.is_empty();
+        let is_correction = source == AnswerEvidence::Expected && !others.is_empty();
         account.count(source, &rivals);
         if account.has_news() && !was_current {
             self.reserve(shard, is_correction)?;
@@ -145,7 +147,7 @@ impl<'a> Change<'a> {
         if spared.contains(&id) || account.total().support() == 0 {
             return None;
         }
-        account.count(Source::Failure, &self.totals(&others));
+        account.count(AnswerEvidence::Failure, &self.totals(&others));
         self.accounts.insert(id, account);
         Some(id)
     }
@@ -156,7 +158,7 @@ impl<'a> Change<'a> {
         same.retain(|(stored, it)| !self.was_removed(stored, it));
         for (stored, assessment) in &same {
             let mut account = self.account(stored.bank, &stored.lesson, Some(&assessment.standing));
-            account.count(Source::Correction, &self.totals(&others));
+            account.count(AnswerEvidence::Correction, &self.totals(&others));
             self.accounts.insert(stored.lesson.id(), account);
         }
         same.iter().map(|(stored, _)| stored.lesson.id()).collect()
@@ -246,14 +248,14 @@ impl<'a> Change<'a> {
     }
 
     /// Takes back what one grade or table has counted.
-    pub fn release(&mut self, id: &LessonId, source: Source) {
+    pub fn release(&mut self, id: &LessonId, source: AnswerEvidence) {
         if let Some(account) = self.open(id) {
             account.take_back(source);
         }
     }
 
     /// Counts again what was [released](Self::release). Returns false if the example is gone.
-    pub fn count_again(&mut self, id: &LessonId, source: Source) -> bool {
+    pub fn count_again(&mut self, id: &LessonId, source: AnswerEvidence) -> bool {
         let Some(lesson) = self.open(id).map(|account| account.lesson.clone()) else { return false };
         let Some(example) = Example::of(&lesson) else { return false };
         self.tags = work_tags(&lesson.tags).cloned().collect();
@@ -275,7 +277,9 @@ impl<'a> Change<'a> {
     pub fn release_all_runs(&mut self, id: &LessonId) {
         let Some(account) = self.open(id) else { return };
         let Grades { passes, expected, failures, .. } = account.own;
-        for (source, count) in [(Source::Pass, passes), (Source::Expected, expected), (Source::Failure, failures)] {
+        for (source, count) in
+            [(AnswerEvidence::Pass, passes), (AnswerEvidence::Expected, expected), (AnswerEvidence::Failure, failures)]
+        {
             (0..count).for_each(|_| account.take_back(source));
         }
     }

@@ -8,7 +8,7 @@ use folklore_store::{
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use super::account::{Account, Source};
+use super::account::{Account, AnswerEvidence};
 
 const MAX_FORMER: usize = 256;
 
@@ -25,7 +25,7 @@ pub(crate) struct RunExamples {
     pub(super) former: Vec<LessonId>,
     /// What it counts as other than a pass. This has its own setting, which earlier releases do not read.
     #[serde(skip)]
-    other_counts: Vec<(LessonId, Source)>,
+    other_counts: Vec<(LessonId, AnswerEvidence)>,
     /// The example of its expected answer, if release 0.1.3 has written the entry.
     #[serde(skip)]
     pub(super) old_expected: Option<LessonId>,
@@ -41,7 +41,7 @@ pub(super) struct Graded {
     pub bank: BankId,
     pub project: Option<String>,
     /// What the run counted for, while a rollback has taken that back.
-    pub set_aside: Option<Vec<(LessonId, Source)>>,
+    pub set_aside: Option<Vec<(LessonId, AnswerEvidence)>>,
 }
 
 impl RunExamples {
@@ -49,23 +49,23 @@ impl RunExamples {
         Self { outcome: Some(outcome), expected, ..Self::default() }
     }
 
-    pub(super) fn note(&mut self, example: LessonId, source: Source) {
+    pub(super) fn note(&mut self, example: LessonId, source: AnswerEvidence) {
         if !source.is_against() {
             self.examples.push(example);
         }
-        if source != Source::Pass {
+        if source != AnswerEvidence::Pass {
             self.other_counts.push((example, source));
         }
     }
 
     /// Each example that the run counts for or against.
-    pub(super) fn counts(&self) -> impl Iterator<Item = (LessonId, Source)> {
-        let passed = self.examples.iter().filter(|id| !self.other_counts.contains(&(**id, Source::Expected)));
-        passed.map(|id| (*id, Source::Pass)).chain(self.other_counts.iter().copied())
+    pub(super) fn counts(&self) -> impl Iterator<Item = (LessonId, AnswerEvidence)> {
+        let passed = self.examples.iter().filter(|id| !self.other_counts.contains(&(**id, AnswerEvidence::Expected)));
+        passed.map(|id| (*id, AnswerEvidence::Pass)).chain(self.other_counts.iter().copied())
     }
 
     /// Leaves the run counting for nothing. Its examples are still erased with it.
-    pub(super) fn take_counts(&mut self) -> Vec<(LessonId, Source)> {
+    pub(super) fn take_counts(&mut self) -> Vec<(LessonId, AnswerEvidence)> {
         let counts = self.counts().collect();
         self.former.retain(|id| !self.examples.contains(id));
         self.former.append(&mut self.examples);
@@ -73,7 +73,7 @@ impl RunExamples {
         counts
     }
 
-    pub(super) fn counts_as(&self, source: Source) -> bool {
+    pub(super) fn counts_as(&self, source: AnswerEvidence) -> bool {
         self.counts().any(|(_, counted)| counted == source)
     }
 
@@ -90,7 +90,11 @@ pub(super) fn of_run(store: &Store, run: &RunDigest) -> RunExamples {
         return RunExamples { other_counts, ..made };
     }
     let old_expected = old_expected(store, &made);
-    RunExamples { other_counts: Vec::from_iter(old_expected.map(|id| (id, Source::Expected))), old_expected, ..made }
+    RunExamples {
+        other_counts: Vec::from_iter(old_expected.map(|id| (id, AnswerEvidence::Expected))),
+        old_expected,
+        ..made
+    }
 }
 
 pub(super) fn graded(store: &Store, run: &RunDigest) -> Option<Graded> {

@@ -10,15 +10,15 @@ use folklore_store::{
 
 use super::{
     Examples, GradedRun,
-    account::Source,
+    account::AnswerEvidence,
     scrubber::{Scrubber, has_unseen_media},
     steps::{corrected_steps, graded_steps},
 };
 use crate::{
     learning::ingest::error::{IngestError, Result},
     precedents::{
-        Agent, Basis, Case, CaseId, Context, Decision, Listing, Origin, Provenance, RightAnswer, WrongAnswer,
-        answer_key, has_phrase, labels_of,
+        Basis, Case, CaseAgent, CaseDecision, CaseId, CaseOrigin, Listing, Provenance, RightAnswer, SituationHashes,
+        WrongAnswer, answer_key, has_phrase, labels_of,
     },
     privacy::sanitize::{altered, find_markers, mask_message, placeholder},
     recall::{examples::shared_form, kind_of_work::precedents_tag},
@@ -30,7 +30,7 @@ const MAX_DECISIONS: usize = 8;
 /// What a case needs of a run that was not imported.
 #[derive(Clone)]
 pub(crate) struct LiveCase {
-    pub origin: Origin,
+    pub origin: CaseOrigin,
     /// What its system prompt and schemas list.
     pub listing: Arc<Listing>,
     /// It was given its site's exception to a shared rule, so its answers must not reach other sites.
@@ -38,7 +38,7 @@ pub(crate) struct LiveCase {
 }
 
 /// A run with all that its grades say about it.
-pub(crate) struct Verdict<'a> {
+pub(crate) struct GradedCase<'a> {
     pub run: &'a Run,
     pub outcome: Outcome,
     pub expected: Option<&'a str>,
@@ -51,13 +51,13 @@ pub(crate) struct Verdict<'a> {
     pub is_listing_fixed: bool,
 }
 
-impl Verdict<'_> {
+impl GradedCase<'_> {
     /// The decisions that have a label. `scrub` removes the secrets from a text.
-    pub fn decisions(&self, mut scrub: impl FnMut(&str) -> String) -> Vec<Decision> {
+    pub fn decisions(&self, mut scrub: impl FnMut(&str) -> String) -> Vec<CaseDecision> {
         let steps_of = if self.is_corrected { corrected_steps } else { graded_steps };
         let inputs = self.run.steps.iter().map(|step| step.observation.as_str()).chain([self.run.task.as_str()]);
         let inputs = Vec::from_iter(inputs).join("\n").to_lowercase();
-        let mut decisions: Vec<Decision> = Vec::new();
+        let mut decisions: Vec<CaseDecision> = Vec::new();
         for step in steps_of(self.run, self.outcome, self.expected) {
             if has_unseen_media(&step.situation.prompt) || altered::is_marked(action_text(&step.action)) {
                 continue;
@@ -74,7 +74,7 @@ impl Verdict<'_> {
             if !step.source.is_against() {
                 decision.right = Some(RightAnswer { basis: self.basis(step.source), labels });
             } else if !labels.is_empty() {
-                let is_corrected = step.source == Source::Correction;
+                let is_corrected = step.source == AnswerEvidence::Correction;
                 decision.wrong = Some(WrongAnswer { key: answer_key(&labels), is_corrected });
             }
             decisions.push(decision);
@@ -83,10 +83,10 @@ impl Verdict<'_> {
         decisions.split_off(decisions.len().saturating_sub(MAX_DECISIONS))
     }
 
-    fn basis(&self, source: Source) -> Basis {
+    fn basis(&self, source: AnswerEvidence) -> Basis {
         match source {
-            Source::Expected if self.is_imported => Basis::Table,
-            Source::Expected => Basis::Expected,
+            AnswerEvidence::Expected if self.is_imported => Basis::Table,
+            AnswerEvidence::Expected => Basis::Expected,
             _ => Basis::Pass,
         }
     }
@@ -102,8 +102,8 @@ impl Verdict<'_> {
     }
 }
 
-fn new_decision(situation: &Situation) -> Decision {
-    Decision { prompt: situation.prompt.clone(), context: Context::of(situation), right: None, wrong: None }
+fn new_decision(situation: &Situation) -> CaseDecision {
+    CaseDecision { prompt: situation.prompt.clone(), context: SituationHashes::of(situation), right: None, wrong: None }
 }
 
 fn is_masked(text: &str) -> bool {
@@ -126,7 +126,7 @@ impl Examples<'_> {
 
         let policy = self.ingest.redaction().policy(bank, graded.run);
         let work = precedents_tag(&graded.run.tags);
-        let agent = Agent { bank: *bank, project: policy.projects.first().cloned(), work };
+        let agent = CaseAgent { bank: *bank, project: policy.projects.first().cloned(), work };
         let is_kept = self.ingest.library.keeps_cases(bank) && policy.is_comparable();
         if is_kept {
             for message in graded.run.steps.iter().filter_map(Step::words) {
@@ -138,7 +138,7 @@ impl Examples<'_> {
             let was_corrected = |case: Case| case.decisions.iter().filter_map(|it| it.wrong).any(|it| it.is_corrected);
             let keeps_correction = graded.keeps_correction()
                 && precedents.read_own(&id).map_err(IngestError::Case)?.is_some_and(was_corrected);
-            let verdict = Verdict {
+            let verdict = GradedCase {
                 run: graded.run,
                 outcome: graded.outcome,
                 expected,

@@ -11,7 +11,7 @@ use folklore_store::{
 };
 
 use super::{
-    account::Source,
+    account::AnswerEvidence,
     attempts::{Reception, reception},
     scrubber::has_unseen_media,
 };
@@ -24,14 +24,14 @@ const MAX_STEPS: usize = 32;
 pub(super) struct GradedStep {
     pub situation: Situation,
     pub action: String,
-    pub source: Source,
+    pub source: AnswerEvidence,
 }
 
 /// The run's steps that are known to be right or to have failed. The `expected` answer comes last.
 pub(super) fn graded_steps(run: &Run, outcome: Outcome, expected: Option<&str>) -> Vec<GradedStep> {
     let has_passed = outcome == Outcome::Success;
     let end = expected.map_or(run.steps.len(), |answer| place_of_expected(&run.steps, answer, has_passed));
-    let source = if has_passed { Source::Pass } else { Source::Failure };
+    let source = if has_passed { AnswerEvidence::Pass } else { AnswerEvidence::Failure };
     let mut situation = Situation::new(&run.task);
     let mut graded = Vec::new();
     let mut follows_media = false;
@@ -57,7 +57,7 @@ pub(super) fn graded_steps(run: &Run, outcome: Outcome, expected: Option<&str>) 
         if let Some(wrong) = run.steps.get(end).filter(|_| outcome == Outcome::Failure) {
             graded.push(GradedStep { situation: situation.clone(), action: wrong.action.clone(), source });
         }
-        graded.push(GradedStep { situation, action: message_action(answer), source: Source::Expected });
+        graded.push(GradedStep { situation, action: message_action(answer), source: AnswerEvidence::Expected });
     }
     graded.retain(|step| !step.situation.prompt.is_empty());
     if graded.len() > MAX_STEPS {
@@ -69,13 +69,13 @@ pub(super) fn graded_steps(run: &Run, outcome: Outcome, expected: Option<&str>) 
 /// The same for a run that a reviewer has corrected in words, whatever its outcome.
 pub(super) fn corrected_steps(run: &Run, outcome: Outcome, expected: Option<&str>) -> Vec<GradedStep> {
     let mut corrected = graded_steps(run, Outcome::Failure, expected);
-    corrected.retain(|step| step.source == Source::Failure);
+    corrected.retain(|step| step.source == AnswerEvidence::Failure);
     let mut corrected = corrected.split_off(corrected.len().saturating_sub(answer_length(&corrected)));
     for step in &mut corrected {
-        step.source = Source::Correction;
+        step.source = AnswerEvidence::Correction;
     }
     let mut graded = graded_steps(run, outcome, expected);
-    let expected = graded.pop_if(|step| step.source == Source::Expected);
+    let expected = graded.pop_if(|step| step.source == AnswerEvidence::Expected);
     graded.retain(|step| corrected.iter().all(|it| it.situation != step.situation));
     graded.into_iter().chain(corrected).chain(expected).collect()
 }
@@ -133,7 +133,7 @@ mod tests {
             ..Step::default()
         };
         let run = Run { task: "Hi".into(), steps: steps.iter().map(step).collect(), ..Run::default() };
-        let found = graded_steps(&run, outcome, expected).into_iter().filter(|it| it.source != Source::Failure);
+        let found = graded_steps(&run, outcome, expected).into_iter().filter(|it| it.source != AnswerEvidence::Failure);
         found.map(|mut it| format!("{} > {}", it.situation.actions.pop().unwrap_or_default(), it.action)).collect()
     }
 

@@ -14,7 +14,7 @@ use folklore_store::{
 
 use super::{
     Examples,
-    account::{Account, Source},
+    account::{Account, AnswerEvidence},
     change::Change,
     ledger,
     scrubber::Scrubber,
@@ -100,7 +100,7 @@ impl Examples<'_> {
     pub(super) fn specify_challenged<'a>(
         &self,
         bank: &BankId,
-        graded: impl Iterator<Item = (&'a Example, Source)>,
+        graded: impl Iterator<Item = (&'a Example, AnswerEvidence)>,
     ) -> Result<()> {
         let shards = Shards::of(&self.ingest.store, bank);
         let challenged = graded.filter_map(|(example, source)| {
@@ -131,8 +131,8 @@ impl Examples<'_> {
         for run in self.ingest.store.run_digests() {
             for (id, source) in self.of_run(&run).counts() {
                 match (of_runs.get_mut(&id), source) {
-                    (Some(grades), Source::Pass) => grades.passes += 1,
-                    (Some(grades), Source::Expected) => grades.expected += 1,
+                    (Some(grades), AnswerEvidence::Pass) => grades.passes += 1,
+                    (Some(grades), AnswerEvidence::Expected) => grades.expected += 1,
                     _ => {}
                 }
             }
@@ -174,7 +174,7 @@ impl Examples<'_> {
         let stored = Example::of(&lesson)?;
         let (run, _) = archive::load(&self.ingest.store, &digest).ok()?;
         let mut steps = graded_steps(&run, made.outcome?, made.expected.as_deref());
-        let mut step = steps.pop_if(|step| step.source == Source::Expected)?;
+        let mut step = steps.pop_if(|step| step.source == AnswerEvidence::Expected)?;
         self.mask_step(shard, &mut step);
         let mut scrubber = Scrubber::new(&run.task, &run.steps);
         let today = scrubber.example(&step.situation, &step.action, stored.project.as_ref()).ok()?;
@@ -197,8 +197,8 @@ impl Examples<'_> {
             return Ok(());
         }
         change.tags.clone_from(&answer.tags);
-        match change.affirm(&answer.today, Source::Expected) {
-            Ok(Some(affirmed)) => made.note(affirmed.id, Source::Expected),
+        match change.affirm(&answer.today, AnswerEvidence::Expected) {
+            Ok(Some(affirmed)) => made.note(affirmed.id, AnswerEvidence::Expected),
             Ok(None) => {}
             Err(reason) => {
                 tracing::warn!(example = %answer.old, reason = reason.as_str(), "passes have displaced a reviewer's answer");

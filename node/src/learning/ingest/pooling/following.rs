@@ -13,7 +13,7 @@ use crate::{
     },
     precedents::{
         MAX_AGE, PeerCase,
-        pooled::{self, Version},
+        pooled::{self, CaseVersion},
     },
     recall::record_cursor::Changes,
 };
@@ -79,7 +79,8 @@ impl Follower {
         let mut lessons = Vec::new();
         let mut note = |record: &Record| {
             let Some(id) = record.claim().lesson_id() else { return };
-            let is_new = Version::of(record.claim()).is_some() && (self.is_pooling || is_own(ingest, roster, record));
+            let is_new =
+                CaseVersion::of(record.claim()).is_some() && (self.is_pooling || is_own(ingest, roster, record));
             if is_new || self.own.contains_key(&id) || self.peers.contains_key(&id) || self.bodiless.contains(&id) {
                 lessons.push(id);
             }
@@ -122,7 +123,7 @@ impl Follower {
         let records = ingest.catalogue.claims(&self.bank, id)?;
         let Some(assessment) = ingest.catalogue.assess(&self.bank, id) else { return Ok(Finding::Ended) };
         let own = Vec::from_iter(records.iter().filter(|it| is_own(ingest, roster, it)).map(Record::claim));
-        if let Some(version) = own.iter().find_map(|claim| Version::of(claim)) {
+        if let Some(version) = own.iter().find_map(|claim| CaseVersion::of(claim)) {
             let state = if own.iter().any(|claim| claim.is_erasure()) {
                 return Ok(Finding::Ended);
             } else if own.iter().any(|claim| matches!(claim, Claim::Withdrawn { .. })) {

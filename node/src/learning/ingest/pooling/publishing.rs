@@ -17,8 +17,8 @@ use crate::{
         writer::Ingest,
     },
     precedents::{
-        Agent, CaseId,
-        pooled::{self, Version},
+        CaseAgent, CaseId,
+        pooled::{self, CaseVersion},
     },
     timing,
 };
@@ -40,10 +40,10 @@ impl Publisher {
             return Ok(());
         }
         self.compared = None;
-        let mut unsent: HashMap<Version, CaseId> = HashMap::new();
+        let mut unsent: HashMap<CaseVersion, CaseId> = HashMap::new();
         if follower.is_pooling {
             // Only production pools its cases.
-            let is_shared = |agent: &Agent| environment_of(agent.project.as_slice()).is_none();
+            let is_shared = |agent: &CaseAgent| environment_of(agent.project.as_slice()).is_none();
             unsent.extend(precedents.versions(|agent| agent.bank == follower.bank && is_shared(agent)));
         }
         // Such a case would otherwise count at this site alone, or be sent again.

@@ -2,12 +2,12 @@
 
 use folklore_store::run::Step;
 
-use super::{Context, Session};
+use super::{AgentContext, Session};
 use crate::api::Reason;
 
 impl Session {
     /// The main agent's context, then each subagent's with its id.
-    pub fn contexts(&self) -> impl Iterator<Item = (Option<&str>, &Context)> {
+    pub fn contexts(&self) -> impl Iterator<Item = (Option<&str>, &AgentContext)> {
         let subagents = self.subagents.iter().map(|(id, context)| (Some(id.as_str()), context));
         std::iter::once((None, &self.main)).chain(subagents)
     }

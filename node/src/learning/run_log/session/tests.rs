@@ -23,8 +23,8 @@ fn step(n: u32) -> LogEntry {
     }
 }
 
-fn offer(trial: Option<Trial>) -> Offer {
-    Offer {
+fn offer(trial: Option<Trial>) -> OfferedLesson {
+    OfferedLesson {
         lesson: LessonId([1; 32]),
         bank: BankId([2; 32]),
         event: "reply".into(),
@@ -39,7 +39,7 @@ fn offer(trial: Option<Trial>) -> Offer {
     }
 }
 
-fn offered(offer: Offer) -> LogEntry {
+fn offered(offer: OfferedLesson) -> LogEntry {
     LogEntry::Offer { identity: KEY.into(), offer }
 }
 
@@ -61,7 +61,7 @@ fn a_lesson_counts_as_seen_while_it_is_in_the_agents_context() {
     for (case, entries, expected) in [
         ("injected", vec![injected()], Some(Seen::Injected)),
         ("held", vec![offered(offer(None))], Some(Seen::Held)),
-        ("disputed", vec![offered(Offer { withheld: true, ..offer(Some(Trial::Waiting)) })], None),
+        ("disputed", vec![offered(OfferedLesson { withheld: true, ..offer(Some(Trial::Waiting)) })], None),
         ("given to a subagent", vec![injected().of(Some("helper"))], None),
         ("just within the reminder", vec![injected(), step(REMINDER_STEPS)], Some(Seen::Injected)),
         ("past the reminder", vec![injected(), step(REMINDER_STEPS + 1)], Some(Seen::LongAgo)),
@@ -116,7 +116,7 @@ fn a_disputed_lesson_can_only_be_rated_as_helpful() {
         (Verdict::Helped, true, Some(Verdict::Helped)),
         (Verdict::Hurt, true, None),
     ] {
-        let offer = Offer { withheld, ..offer(Some(Trial::Rated(verdict))) };
+        let offer = OfferedLesson { withheld, ..offer(Some(Trial::Rated(verdict))) };
         assert_eq!(offer.verdict(), expected, "{offer:?}");
     }
 }

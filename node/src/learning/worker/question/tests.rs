@@ -12,7 +12,7 @@ struct ScriptedModel {
 }
 
 impl Respondent for ScriptedModel {
-    async fn send(&self, _: &mut impl Question, replies: &[Reply<'_>]) -> Result<String, ModelError> {
+    async fn send(&self, _: &mut impl ModelQuestion, replies: &[Reply<'_>]) -> Result<String, ModelError> {
         self.objected_to.lock().extend(replies.iter().map(|reply| reply.answered.to_owned()));
         self.answers.lock().pop_front().map(str::to_owned).ok_or(ModelError::TimedOut(1))
     }
@@ -21,7 +21,7 @@ impl Respondent for ScriptedModel {
 /// Wants three words, and can use fewer.
 struct ThreeWords;
 
-impl Question for ThreeWords {
+impl ModelQuestion for ThreeWords {
     type Checked = usize;
     const MAX_OBJECTIONS: usize = 2;
 

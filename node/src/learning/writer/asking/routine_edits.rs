@@ -10,7 +10,7 @@ use serde_json::json;
 use crate::learning::{
     induction::{answer, schema::object},
     render::{PromptBudget, WHOLE, quoted},
-    worker::{self, ModelCalls, Question},
+    worker::{self, ModelCalls, ModelQuestion},
     writer::reflection::Note,
 };
 
@@ -56,7 +56,7 @@ impl Edit {
     }
 }
 
-impl Question for RoutineEdits<'_> {
+impl ModelQuestion for RoutineEdits<'_> {
     type Checked = Vec<Edit>;
     const MAX_OBJECTIONS: usize = 0;
 

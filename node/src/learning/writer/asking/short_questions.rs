@@ -4,7 +4,7 @@ use folklore_models::chat::{Prompt, Schemas};
 
 use super::{doubtful_words::DoubtfulWords, ordered_steps::OrderedSteps};
 use crate::learning::{
-    induction::schema::object, render::PromptBudget, worker::Question, writer::reflection::schema::list_of,
+    induction::schema::object, render::PromptBudget, worker::ModelQuestion, writer::reflection::schema::list_of,
 };
 
 /// At least one is present.
@@ -18,7 +18,7 @@ pub(super) struct ShortAnswers {
     pub waiting_lines: Vec<String>,
 }
 
-impl Question for ShortQuestions<'_> {
+impl ModelQuestion for ShortQuestions<'_> {
     type Checked = ShortAnswers;
     const MAX_OBJECTIONS: usize = 0;
 

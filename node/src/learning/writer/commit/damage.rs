@@ -8,9 +8,9 @@ use super::Committer;
 use crate::{
     api::ApiResult,
     learning::{
-        ingest::{Damage, Doubts, OmissionReason, Placement, SourceId, WaitingLesson},
-        lines::{self, Place},
-        run_log::source::Source,
+        ingest::{Doubts, LessonPlacement, OmissionReason, RedactionLoss, SourceId, WaitingLesson},
+        lines::{self, LinePosition},
+        run_log::source::CaseSource,
         teaching::{ProjectLesson, Replaced},
         writer::{
             input::JobInput,
@@ -22,12 +22,12 @@ use crate::{
 };
 
 impl Committer {
-    pub fn removes_only_identifiers(&self, source: &Source) -> bool {
+    pub fn removes_only_identifiers(&self, source: &CaseSource) -> bool {
         source.serves_callers && self.ingest.library().strictness(&source.bank) == Strictness::Identifiers
     }
 
     /// What redaction would take from the lesson that an operation writes, if anything.
-    pub fn damage(&self, input: &JobInput, operation: &Operation) -> ApiResult<Option<Damage>> {
+    pub fn damage(&self, input: &JobInput, operation: &Operation) -> ApiResult<Option<RedactionLoss>> {
         let Operation::Write(note) = operation else { return Ok(None) };
         self.damage_of(input, &self.project_lesson(input, note, ""), &note.replaces)
     }
@@ -66,7 +66,7 @@ impl Committer {
         answer: &Answered,
         note: &Note,
         mut doubts: Doubts,
-        place: Option<Place>,
+        place: Option<LinePosition>,
     ) -> ApiResult<()> {
         let input = &answer.shown.input;
         if self.mode.repeats_removed(&self.known, &input.source, note) {
@@ -90,7 +90,7 @@ impl Committer {
     /// Deletes the lines that wait for a source's agent, as far as they are outdated.
     pub(super) fn drop_waiting_lines(
         &self,
-        source: &Source,
+        source: &CaseSource,
         is_outdated: impl Fn(&WaitingLesson) -> bool,
     ) -> ApiResult<()> {
         let is_agents = |it: &WaitingLesson| it.bank == source.bank && source.gets_rule(&it.all_tags());
@@ -106,7 +106,7 @@ impl Committer {
         lesson: &ProjectLesson,
         replaces: &[LessonId],
         Doubts { words, concern }: Doubts,
-        place: Option<Place>,
+        place: Option<LinePosition>,
     ) -> ApiResult<()> {
         let source = &input.source;
         if !words.is_empty() && input.is_sample() && !self.removes_only_identifiers(source) {
@@ -122,7 +122,7 @@ impl Committer {
         let replaces = lesson.supersedes.first().map(|old| (old.id, old.bank));
         let scope = lesson.stated.scope.clone();
         let merges = lesson.supersedes.iter().skip(1).chain(&lesson.untagged).map(|old| old.id).collect();
-        waiting.placement = Some(Placement { projects: lesson.projects.clone(), scope, replaces, merges });
+        waiting.placement = Some(LessonPlacement { projects: lesson.projects.clone(), scope, replaces, merges });
         waiting.sources = input.ids();
         let runs = self.ids_of_runs(input);
         if waiting.fields.class().is_rule() {
@@ -152,7 +152,12 @@ impl Committer {
         self.drop_waiting_lines(source, |old| old.id() != waiting.id() && lines::is_same(&old.fields.content, text))
     }
 
-    fn damage_of(&self, input: &JobInput, lesson: &ProjectLesson, replaced: &[LessonId]) -> ApiResult<Option<Damage>> {
+    fn damage_of(
+        &self,
+        input: &JobInput,
+        lesson: &ProjectLesson,
+        replaced: &[LessonId],
+    ) -> ApiResult<Option<RedactionLoss>> {
         let text = &lesson.fields.content;
         // The bank has these very words already, so the text only confirms that lesson.
         let closest = self.teacher.closest(&lesson.bank, &lesson.projects, text, 1);
@@ -173,7 +178,10 @@ impl Committer {
         // The model has copied the mask of a value that it was not shown.
         let needs_every_word = is_rewrite || input.is_graders_case() || input.is_comparison();
         if text.contains(MASK) && (needs_every_word || self.removes_only_identifiers(&input.source)) {
-            damage.get_or_insert_with(|| Damage { text: text.clone(), words: Vec::new() }).words.push(MASK.into());
+            damage
+                .get_or_insert_with(|| RedactionLoss { text: text.clone(), words: Vec::new() })
+                .words
+                .push(MASK.into());
         }
         Ok(damage)
     }

@@ -13,7 +13,7 @@ use crate::{
     api::ApiResult,
     learning::{
         ingest::{Doubts, OmissionReason},
-        lines::{self, Place, Rewrite},
+        lines::{self, LinePosition, Rewrite},
         teaching::links,
         writer::{
             input::JobInput,
@@ -43,7 +43,7 @@ enum Withheld {
 /// A list as it is stored now, and the lines that are not.
 struct Split<'a> {
     rest: Note,
-    lines: Vec<(&'a str, Withheld, Place)>,
+    lines: Vec<(&'a str, Withheld, LinePosition)>,
 }
 
 impl Committer {

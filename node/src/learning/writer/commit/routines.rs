@@ -11,7 +11,7 @@ use super::{
 use crate::{
     api::ApiResult,
     learning::{
-        ingest::{Damage, Doubts, OmissionReason},
+        ingest::{Doubts, OmissionReason, RedactionLoss},
         teaching::links,
         writer::{
             reflection::{Answered, Note, Operation, Reflection},
@@ -139,7 +139,7 @@ fn new_ids(shown: &Reflection, note: &Note) -> impl Iterator<Item = String> {
 }
 
 /// A credential is the one kind of removed value that is not among the words.
-fn has_credential(Damage { text, words }: &Damage) -> bool {
+fn has_credential(RedactionLoss { text, words }: &RedactionLoss) -> bool {
     words.is_empty()
         || words.iter().any(|word| placeholder::occurs_in(word))
         || placeholder::ranges(text).len() > placeholder::holes(text).count()

@@ -18,7 +18,7 @@ use crate::{
     learning::{
         ingest::Ingest,
         run_log::case::StepsLocation,
-        worker::{Plan, Subject, Work},
+        worker::{InductionPlan, JobMaterial, Work},
         writer::{
             case::{CapturedRun, mask, transcript_of},
             case_store::CaseStore,
@@ -160,14 +160,14 @@ impl Batch {
         Self { owner, runs: Vec::new(), reply_count: 0 }
     }
 
-    /// The batch that a [`Subject::Replies`] has.
+    /// The batch that a [`JobMaterial::Replies`] has.
     pub fn decode(text: &str) -> ApiResult<Self> {
         serde_json::from_str(text).map_err(|_| damaged())
     }
 
     /// `None` for a job of another kind.
     pub fn of_job(job: &Job) -> Option<Self> {
-        let Subject::Replies(text) = Work::subject(&job.work)? else { return None };
+        let JobMaterial::Replies(text) = Work::subject(&job.work)? else { return None };
         Self::decode(&text).ok()
     }
 
@@ -180,9 +180,9 @@ impl Batch {
         self.reply_count >= FULL_BATCH_REPLIES || self.runs.len() >= MAX_RUNS
     }
 
-    pub(super) fn to_job(&self, plan: &Plan) -> Vec<u8> {
+    pub(super) fn to_job(&self, plan: &InductionPlan) -> Vec<u8> {
         let work = plan.work(self.owner.bank, Ask::Lessons, Vec::new());
-        let subject = Subject::Replies(serde_json::json!(self).to_string());
+        let subject = JobMaterial::Replies(serde_json::json!(self).to_string());
         Work { is_outside_production: environment_of(&self.owner.projects).is_some(), ..work }.to_bytes_about(&subject)
     }
 

@@ -12,14 +12,14 @@ use crate::{
     api::ApiResult,
     learning::{
         ingest::SourceId,
-        worker::Plan,
+        worker::InductionPlan,
         writer::{LessonWriter, case::CapturedRun, ledger::Ledger},
     },
 };
 
 pub(crate) struct ImportedReplies<'a> {
     lesson_writer: &'a LessonWriter,
-    plan: Plan,
+    plan: InductionPlan,
     stamp_ms: u64,
     batches: Vec<Batch>,
     /// A file may have a run twice.
@@ -28,7 +28,7 @@ pub(crate) struct ImportedReplies<'a> {
 }
 
 impl<'a> ImportedReplies<'a> {
-    pub fn new(lesson_writer: &'a LessonWriter, plan: Plan, stamp_ms: u64) -> Self {
+    pub fn new(lesson_writer: &'a LessonWriter, plan: InductionPlan, stamp_ms: u64) -> Self {
         Self { lesson_writer, plan, stamp_ms, batches: Vec::new(), seen: BTreeSet::new(), reply_tokens: 0 }
     }
 

@@ -16,7 +16,7 @@ use crate::{
     learning::{
         ingest::SourceId,
         run_log::grade::Complaint,
-        worker::{Completion, LoadedJob, ModelCalls, ModelError, Plan},
+        worker::{Completion, InductionPlan, LoadedJob, ModelCalls, ModelError},
         writer::{LessonWriter, case::CapturedRun},
     },
     privacy::run_policy::recorded_name,
@@ -34,7 +34,7 @@ pub(in crate::learning::writer) struct ComplaintsJob {
     lesson_writer: LessonWriter,
     conversations: Arc<dyn ConversationCases>,
     /// The job's model and budget, which also read the runs that have complaints.
-    plan: Plan,
+    plan: InductionPlan,
     batch: Batch,
     /// Those of each of the batch's runs.
     replies: Vec<Vec<Reply>>,
@@ -47,7 +47,7 @@ impl ComplaintsJob {
     pub fn load(
         lesson_writer: LessonWriter,
         conversations: Arc<dyn ConversationCases>,
-        plan: Plan,
+        plan: InductionPlan,
         batch: Batch,
     ) -> ApiResult<Self> {
         let erasing = lesson_writer.erasing.read();

@@ -9,7 +9,7 @@ use super::batch::FULL_BATCH_REPLIES;
 use crate::learning::{
     induction::{answer, schema::object},
     render::PromptBudget,
-    worker::{self, ModelCalls, ModelError, Question},
+    worker::{self, ModelCalls, ModelError, ModelQuestion},
     writer::reflection::schema::list_of,
 };
 
@@ -48,7 +48,7 @@ pub(super) async fn ask(calls: &ModelCalls<'_>, replies: Vec<&str>) -> Result<BT
     Ok(complaints)
 }
 
-impl Question for FindComplaints<'_> {
+impl ModelQuestion for FindComplaints<'_> {
     /// The items' numbers, from 1, or what is wrong with the answer.
     type Checked = Result<Vec<usize>, String>;
 

@@ -14,7 +14,7 @@ use crate::{
     api::ApiResult,
     learning::{
         ingest::Ingest,
-        worker::Plan,
+        worker::InductionPlan,
         writer::{case::CapturedRun, ledger::Ledger, queue::Queue},
     },
     timing,
@@ -36,18 +36,18 @@ pub(in crate::learning::writer) struct WaitingReplies {
     ingest: Ingest,
     queue: Arc<Queue>,
     /// `None` if reflection is off. Replies that wait already then stay until it is on again.
-    plan: Option<Plan>,
+    plan: Option<InductionPlan>,
 }
 
 impl WaitingReplies {
-    pub fn new(ingest: Ingest, queue: Arc<Queue>, plan: Option<Plan>) -> Self {
+    pub fn new(ingest: Ingest, queue: Arc<Queue>, plan: Option<InductionPlan>) -> Self {
         Self { ingest, queue, plan }
     }
 
     /// Durably adds the new replies of a run that is meant for `model` to its agent's batch.
     ///
     /// Batches go to the configured model, which must not get a run whose request has named another.
-    pub fn add(&self, run: &CapturedRun, model: &Plan) -> ApiResult<()> {
+    pub fn add(&self, run: &CapturedRun, model: &InductionPlan) -> ApiResult<()> {
         let is_configured = self.plan.as_ref().is_some_and(|own| own.target == model.target);
         if !is_configured || run.input.source.import_stamp_ms.is_some() {
             return Ok(());

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     api::ApiResult,
-    learning::run_log::source::Source,
+    learning::run_log::source::CaseSource,
     privacy::{run_policy::RunPolicy, sanitize::GATEWAY_AGENT},
     recall::kind_of_work::{has_name, main_tags},
 };
@@ -21,7 +21,7 @@ const REVISED_RUNS: usize = 32;
 
 pub(in crate::learning::writer) struct Agent {
     /// Has the bank, the project and the agent, and nothing of any run.
-    pub source: Source,
+    pub source: CaseSource,
     /// Oldest first.
     pub runs: Vec<EvidenceEntry>,
     fixed_text: FixedText,
@@ -29,17 +29,17 @@ pub(in crate::learning::writer) struct Agent {
 }
 
 impl Agent {
-    pub fn new(of: &Source) -> Self {
+    pub fn new(of: &CaseSource) -> Self {
         Self { source: source_of(of), runs: Vec::new(), fixed_text: FixedText::default(), retries: Retries::default() }
     }
 
     /// Whether the lessons of `source` are for this agent.
-    pub fn gets_lessons_of(&self, source: &Source) -> bool {
+    pub fn gets_lessons_of(&self, source: &CaseSource) -> bool {
         shares_lessons(&self.source, source)
     }
 
     /// Whether `source` is a run of this agent. Runs without a name may be those of several named agents.
-    pub fn has_done(&self, source: &Source) -> bool {
+    pub fn has_done(&self, source: &CaseSource) -> bool {
         let own = &self.source;
         let has_gateway = own.agent == GATEWAY_AGENT || source.agent == GATEWAY_AGENT;
         let tags_decide = has_name(&own.work) || (!own.work.is_empty() && has_gateway);
@@ -116,23 +116,23 @@ impl Agent {
 }
 
 /// The bank, the project and the agent of a run, without anything else of it.
-pub(super) fn source_of(run: &Source) -> Source {
+pub(super) fn source_of(run: &CaseSource) -> CaseSource {
     let policy = RunPolicy::of_conversation(run.projects.clone(), false, true);
-    Source {
+    CaseSource {
         work: main_tags(&run.work),
         model: run.model.clone(),
         track: run.track.clone(),
-        ..Source::new(String::new(), run.agent.clone(), run.bank, policy, 0)
+        ..CaseSource::new(String::new(), run.agent.clone(), run.bank, policy, 0)
     }
 }
 
 /// Whether the lessons of one run's agent are for that of the other, and one call may read both.
-pub(super) fn shares_lessons(one: &Source, other: &Source) -> bool {
+pub(super) fn shares_lessons(one: &CaseSource, other: &CaseSource) -> bool {
     let is_same_project = one.bank == other.bank && one.projects.first() == other.projects.first();
     is_same_project && has_same_reader(one, other) && may_be_same(&one.work, &other.work)
 }
 
 /// Whether two runs are for the same model, and on the same track.
-pub(super) fn has_same_reader(one: &Source, other: &Source) -> bool {
+pub(super) fn has_same_reader(one: &CaseSource, other: &CaseSource) -> bool {
     one.model == other.model && one.track == other.track
 }

@@ -13,7 +13,7 @@ use crate::{
         run_log::{
             case::{CaseSummary, KeptCase},
             grade::{CaseGrade, Rank},
-            source::Source,
+            source::CaseSource,
         },
         writer::{
             case::CapturedRun, case_store::CaseStore, input::JobInput, ledger, queue::Reference, short_hash, support,
@@ -109,7 +109,7 @@ pub(in crate::learning::writer) struct EvidenceEntry {
     pub is_failure: bool,
     pub terms: Terms,
     pub steps: usize,
-    /// See [`Source::signals`](crate::learning::writer::Source::signals).
+    /// See [`CaseSource::signals`](crate::learning::writer::CaseSource::signals).
     pub signals: Vec<String>,
     pub state: State,
 }
@@ -125,7 +125,13 @@ impl EvidenceEntry {
         Self::of_parts(location, &case.stored.source, &case.stored.grade, case.step_count, case.summary)
     }
 
-    fn of_parts(location: Location, source: &Source, grade: &CaseGrade, steps: usize, summary: CaseSummary) -> Self {
+    fn of_parts(
+        location: Location,
+        source: &CaseSource,
+        grade: &CaseGrade,
+        steps: usize,
+        summary: CaseSummary,
+    ) -> Self {
         let is_corrected = grade.correction.is_some();
         Self {
             id: source.id(),

@@ -3,7 +3,7 @@
 use folklore_store::{example::agent::may_be_same, lesson_class::LessonMark};
 
 use super::Evidence;
-use crate::{learning::run_log::source::Source, recall::kind_of_work::work_tags};
+use crate::{learning::run_log::source::CaseSource, recall::kind_of_work::work_tags};
 
 /// A run with fewer steps may be a decision that has yet to get its grade.
 const MIN_STEPS: usize = 2;
@@ -26,7 +26,7 @@ pub(in crate::learning::writer) struct RunCounts {
 impl Evidence {
     /// What most of an agent's runs show: the kept ones, and the `further` ones of an import. A site that has none
     /// goes by the playbook that other sites have written.
-    pub fn habit(&self, source: &Source, further: RunCounts) -> Habit {
+    pub fn habit(&self, source: &CaseSource, further: RunCounts) -> Habit {
         let RunCounts { mut on_track, mut decisions } = further;
         for agent in self.agents.iter().filter(|it| is_same_agent(&it.source, source)) {
             if agent.source.track.is_some() {
@@ -51,7 +51,7 @@ impl Evidence {
         }
     }
 
-    fn has_playbook(&self, source: &Source) -> bool {
+    fn has_playbook(&self, source: &CaseSource) -> bool {
         let tags = Vec::from_iter(
             source.projects.first().map(String::as_str).into_iter().chain([LessonMark::PlaybookPart.index_key()]),
         );
@@ -65,7 +65,7 @@ impl Evidence {
 }
 
 /// Runs that do not describe their agent say nothing about one that is described.
-fn is_same_agent(one: &Source, other: &Source) -> bool {
+fn is_same_agent(one: &CaseSource, other: &CaseSource) -> bool {
     one.bank == other.bank
         && one.projects.first() == other.projects.first()
         && one.work.is_empty() == other.work.is_empty()

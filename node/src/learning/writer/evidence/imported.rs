@@ -24,7 +24,7 @@ use crate::{
     integrity,
     learning::{
         ingest::SourceId,
-        run_log::source::Source,
+        run_log::source::CaseSource,
         writer::{case::CapturedRun, held_out, ledger, reading_plan::Candidate, reflection},
     },
 };
@@ -38,7 +38,7 @@ pub(in crate::learning::writer) struct ImportedEntry {
     pub entry: EvidenceEntry,
     /// A hash of its texts, its grade and its date.
     fingerprint: u64,
-    /// See [`Source::table`].
+    /// See [`CaseSource::table`].
     table: Option<u32>,
     pub candidate: Candidate,
     /// How good the candidate's answer is. An expected answer is a success, whatever the agent did.
@@ -112,7 +112,7 @@ impl NewCase {
 pub(in crate::learning::writer) struct CaseFile {
     pub path: Arc<Path>,
     /// Has the bank, the project and the agent, and nothing of any case.
-    pub agent: Source,
+    pub agent: CaseSource,
     pub cases: Vec<ImportedEntry>,
 }
 
@@ -182,7 +182,7 @@ impl CaseFile {
 /// often named after its model, so its agent's name tells nothing apart.
 pub(in crate::learning::writer) type AgentKey = (BankId, [Option<String>; 4]);
 
-pub(in crate::learning::writer) fn agent_key(source: &Source) -> AgentKey {
+pub(in crate::learning::writer) fn agent_key(source: &CaseSource) -> AgentKey {
     let names = [source.projects.first(), source.work.first(), source.model.as_ref(), source.track.as_ref()];
     (source.bank, names.map(Option::<&String>::cloned))
 }
@@ -212,7 +212,7 @@ impl Imported {
     }
 
     /// The cases whose rules the agent of `source` gets.
-    pub fn of_agent(&self, source: &Source) -> Vec<&EvidenceEntry> {
+    pub fn of_agent(&self, source: &CaseSource) -> Vec<&EvidenceEntry> {
         let files = self.files.iter().filter(|file| agent::shares_lessons(&file.agent, source));
         files.flat_map(CaseFile::entries).collect()
     }

@@ -16,7 +16,7 @@ use crate::{
     api::ApiResult,
     learning::{
         ingest::{Ingest, SourceId},
-        run_log::source::Source,
+        run_log::source::CaseSource,
         writer::{ledger, support::has_other_use, terms::Terms},
     },
     recall::triggers,
@@ -80,7 +80,7 @@ struct Matcher<'a> {
 
 impl<'a> Matcher<'a> {
     /// `None` if the change is not for this agent.
-    fn for_agent(ingest: &'a Ingest, change: &'a RefusedChange, agent: &Source) -> Option<Self> {
+    fn for_agent(ingest: &'a Ingest, change: &'a RefusedChange, agent: &CaseSource) -> Option<Self> {
         if !ingest.is_same_bank(&agent.bank, &change.bank) {
             return None;
         }

@@ -16,7 +16,7 @@ use crate::{
     api::ApiResult,
     learning::{
         ingest::{LinkedLesson, Relation, SourceId},
-        run_log::source::Source,
+        run_log::source::CaseSource,
         writer::{
             ledger::{self, Ledger},
             support::has_other_use,
@@ -31,7 +31,7 @@ impl Evidence {
     }
 
     /// Whether all cases that an import has brought for the project of `job` are set aside.
-    pub fn is_import_set_aside(&self, stamp_ms: Option<u64>, job: &Source) -> bool {
+    pub fn is_import_set_aside(&self, stamp_ms: Option<u64>, job: &CaseSource) -> bool {
         let key = stamp_ms.map(|stamp_ms| ledger::import_set_aside(stamp_ms, job.projects.first()));
         key.is_some_and(|key| Ledger::new(self.ingest.store()).get(&key) != 0)
     }
@@ -60,7 +60,7 @@ impl Evidence {
         let period = times[0]..=times[times.len() - 1];
         let mut entries = vec![(done, 1)];
         let ingest = &self.ingest;
-        let gets_rule = |source: &Source| {
+        let gets_rule = |source: &CaseSource| {
             ingest.is_same_bank(&source.bank, bank) && scopes.iter().any(|tags| source.gets_rule(tags))
         };
         let is_suspect = |run: &EvidenceEntry| {

@@ -10,10 +10,10 @@ use crate::{
     api::ApiResult,
     learning::{
         ingest::SourceId,
-        run_log::source::Source,
+        run_log::source::CaseSource,
         writer::{
             input::JobInput,
-            job_context::Place,
+            job_context::RunPosition,
             terms::{Frequencies, Terms},
         },
     },
@@ -28,7 +28,7 @@ const MAX_SHORTLIST: usize = 500;
 
 impl Evidence {
     /// Those of some imported cases that are still kept, and that a job may read.
-    pub fn read_imported(&self, ids: &BTreeSet<SourceId>, job: &Source) -> ApiResult<Vec<JobInput>> {
+    pub fn read_imported(&self, ids: &BTreeSet<SourceId>, job: &CaseSource) -> ApiResult<Vec<JobInput>> {
         let mut cases = Vec::new();
         for entry in self.imported.entries().filter(|it| ids.contains(&it.id) && self.may_share_call(it, job)) {
             cases.extend(entry.read()?.map(|case| case.input));
@@ -37,7 +37,7 @@ impl Evidence {
     }
 
     /// The live runs of a job's agent. A job without a run of its own may take those of any agent that it is for.
-    pub fn live_runs_for(&self, source: &Source, has_run: bool) -> &[EvidenceEntry] {
+    pub fn live_runs_for(&self, source: &CaseSource, has_run: bool) -> &[EvidenceEntry] {
         let mut agent = self.agent_of(source);
         if !has_run {
             agent = agent.or_else(|| self.agents.iter().find(|it| it.gets_lessons_of(source)));
@@ -59,7 +59,7 @@ impl Evidence {
         &self,
         mut cases: Vec<&'e EvidenceEntry>,
         wanted: &[&Terms],
-        source: &Source,
+        source: &CaseSource,
     ) -> Vec<&'e EvidenceEntry> {
         cases.sort_unstable_by_key(|it| Reverse(it.order()));
         if cases.len() > self.window + MAX_SHORTLIST {
@@ -73,7 +73,7 @@ impl Evidence {
     }
 
     /// A correction that may take back what its run has taught needs its own call.
-    pub fn may_share_call(&self, run: &EvidenceEntry, job: &Source) -> bool {
+    pub fn may_share_call(&self, run: &EvidenceEntry, job: &CaseSource) -> bool {
         let is_new_correction = run.may_take_back && run.state != State::Settled;
         self.is_stored(run)
             && !self.is_set_aside(&run.id, run.graded_ms)
@@ -149,7 +149,8 @@ pub(in crate::learning::writer) fn read_window(
     for kept in chosen {
         let Some(mut other) = kept.read()?.map(|run| run.input) else { continue };
         let is_earlier = kept.state == State::Settled && !new.contains(&kept.id);
-        other.job.place = Place { number: number(kept.order()), task: task(kept), is_earlier, ..Place::default() };
+        other.job.place =
+            RunPosition { number: number(kept.order()), task: task(kept), is_earlier, ..RunPosition::default() };
         let theirs = &other.source;
         source.began_ms = source.began_ms.min(theirs.began_ms);
         source.serves_callers |= theirs.serves_callers;

@@ -10,7 +10,7 @@ use crate::{
     banks::archive::run_in_bank,
     learning::{
         run_log::{corrections::RunCorrections, grade::Correction},
-        worker::Plan,
+        worker::InductionPlan,
         writer::{
             case::CapturedRun,
             evidence::{Evidence, State, Urgency},
@@ -46,7 +46,7 @@ impl Intake {
     }
 
     /// Durably queues a corrected conversation with all of its corrections, unless the request repeats the latest one.
-    pub(super) fn queue_corrected(&self, plan: &Plan, mut conversation: CapturedRun) -> ApiResult<Taken> {
+    pub(super) fn queue_corrected(&self, plan: &InductionPlan, mut conversation: CapturedRun) -> ApiResult<Taken> {
         // A correction is news, however old its run is.
         conversation.input.source.ended_ms = self.ingest.now_ms();
         let Some(mut correction) = conversation.input.grade.correction.take() else {

@@ -7,7 +7,7 @@ use crate::{
     api::ApiResult,
     learning::{
         run_log::{grade::CaseGrade, source::Inquiry},
-        worker::Plan,
+        worker::InductionPlan,
         writer::{
             case::CapturedRun,
             evidence::{Evidence, State, Urgency},
@@ -77,7 +77,7 @@ impl Intake {
     /// A routine run that is not drawn counts as covered too, so a repeated end does not draw again.
     pub(super) fn queue_graded(
         &self,
-        plan: &Plan,
+        plan: &InductionPlan,
         mut run: CapturedRun,
         trial: Option<&TrialRun<'_>>,
         keeps_evidence: bool,

@@ -14,9 +14,9 @@ use crate::{
         render::PromptBudget,
         run_log::{
             corrections::RunCorrections,
-            source::{HeldOut, Inquiry, Source},
+            source::{CaseSource, HeldOut, Inquiry},
         },
-        worker::{FEEDBACK_SUFFIX, Plan},
+        worker::{FEEDBACK_SUFFIX, InductionPlan},
         writer::{
             LessonWriter,
             case::{CapturedRun, without_secrets},
@@ -79,7 +79,7 @@ pub(crate) struct Reading {
 /// One import in progress.
 pub(crate) struct CaseImport<'a> {
     lesson_writer: &'a LessonWriter,
-    plan: Option<Plan>,
+    plan: Option<InductionPlan>,
     stamp_ms: u64,
     /// In a dry run, the files that would have been written.
     previewed: Option<Vec<CaseFile>>,
@@ -91,7 +91,7 @@ pub(crate) struct CaseImport<'a> {
 
 impl<'a> CaseImport<'a> {
     /// Without a `plan`, the cases are only kept.
-    pub fn new(lesson_writer: &'a LessonWriter, plan: Option<Plan>, stamp_ms: u64, dry_run: bool) -> Self {
+    pub fn new(lesson_writer: &'a LessonWriter, plan: Option<InductionPlan>, stamp_ms: u64, dry_run: bool) -> Self {
         Self { lesson_writer, plan, stamp_ms, previewed: dry_run.then(Vec::new), ids: BTreeSet::new(), position: 0 }
     }
 
@@ -259,9 +259,9 @@ impl<'a> CaseImport<'a> {
     /// The inputs of the calls about one agent's cases. Adds their number and cost to `reading`.
     fn plan_calls(
         &self,
-        plan: &Plan,
+        plan: &InductionPlan,
         evidence: &Evidence,
-        agent: &Source,
+        agent: &CaseSource,
         mut cases: Vec<&ImportedEntry>,
         reading: &mut Reading,
     ) -> ApiResult<Vec<JobInput>> {
@@ -304,8 +304,8 @@ impl<'a> CaseImport<'a> {
     /// Takes out the cases on which the rules will be tested, and adds that call to `reading`.
     fn hold_out(
         &self,
-        plan: &Plan,
-        agent: &Source,
+        plan: &InductionPlan,
+        agent: &CaseSource,
         cases: &mut Vec<&ImportedEntry>,
         reading: &mut Reading,
     ) -> ApiResult<Option<HeldOut>> {
@@ -326,7 +326,7 @@ impl<'a> CaseImport<'a> {
     }
 
     /// The bytes of cases in one call. A small context gets a smaller sample, and not more calls.
-    fn room(&self, plan: &Plan) -> usize {
+    fn room(&self, plan: &InductionPlan) -> usize {
         let Some(tokens) = self.lesson_writer.intake.queue.induction.prompt_room(&plan.target) else {
             return plan.prompt_bytes;
         };
@@ -335,10 +335,10 @@ impl<'a> CaseImport<'a> {
     }
 
     /// The job names its cases and has no copy of them, so an erasure has nothing to find there.
-    fn input_of_call(&self, agent: &Source, inquiry: Inquiry, first_case: SourceId) -> JobInput {
+    fn input_of_call(&self, agent: &CaseSource, inquiry: Inquiry, first_case: SourceId) -> JobInput {
         let name = format!("history of import {} from {first_case}", self.stamp_ms);
         let mut input = self.lesson_writer.intake.without_run(agent, inquiry).input;
-        input.source = Source {
+        input.source = CaseSource {
             session: name.clone(),
             conversation: name,
             model: agent.model.clone(),
@@ -363,7 +363,7 @@ impl<'a> CaseImport<'a> {
     /// Queues the jobs, atomically with the `marks` that keep a further import from paying for their cases again.
     fn queue(
         &self,
-        plan: &Plan,
+        plan: &InductionPlan,
         inputs: &[JobInput],
         marks: &[ledger::Key],
         with_feedback: &BTreeSet<SourceId>,

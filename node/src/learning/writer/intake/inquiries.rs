@@ -12,7 +12,7 @@ use crate::{
     api::ApiResult,
     learning::{
         ingest::SourceId,
-        run_log::source::{Inquiry, Relearning, Source},
+        run_log::source::{CaseSource, Inquiry, Relearning},
         writer::{
             case::CapturedRun,
             ledger::{self, Ledger},
@@ -49,7 +49,7 @@ impl Intake {
         let agent = rule.standing.evidence.first().map(|it| it.agent.clone()).unwrap_or_default();
         let work = work_tags(&rule.lesson.tags).cloned().collect();
         let track = track_of(&rule.lesson).map(String::from);
-        let source = Source { work, track, ..Source::new(String::new(), agent, rule.bank, policy, 0) };
+        let source = CaseSource { work, track, ..CaseSource::new(String::new(), agent, rule.bank, policy, 0) };
         self.queue_once(self.without_run(&source, inquiry), keys)
     }
 
@@ -92,7 +92,7 @@ impl Intake {
     }
 
     /// A job about the project and the agent of `like`.
-    pub(super) fn without_run(&self, like: &Source, inquiry: Inquiry) -> CapturedRun {
+    pub(super) fn without_run(&self, like: &CaseSource, inquiry: Inquiry) -> CapturedRun {
         CapturedRun::of_inquiry(like, inquiry, self.ingest.now_ms())
     }
 

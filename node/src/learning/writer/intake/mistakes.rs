@@ -4,7 +4,7 @@ use super::{Intake, feedback::objections_fingerprint};
 use crate::{
     api::ApiResult,
     learning::{
-        worker::Plan,
+        worker::InductionPlan,
         writer::{
             case::CapturedRun,
             input::JobInput,
@@ -44,7 +44,7 @@ impl Intake {
     }
 
     /// Lists the rejections and complaints of a run that was given its site's exception, and so teaches no shared lesson.
-    pub(super) fn list_feedback_on_exception(&self, case: &CapturedRun, model: &Plan) -> ApiResult<()> {
+    pub(super) fn list_feedback_on_exception(&self, case: &CapturedRun, model: &InductionPlan) -> ApiResult<()> {
         let source = &case.input.source;
         if self.ingest.check_may_write(&source.bank).is_err() {
             return Ok(());

@@ -8,10 +8,10 @@ use rayon::prelude::*;
 use super::{ImportedCase, Intake};
 use crate::{
     learning::{
-        ingest::Verdict,
+        ingest::GradedCase,
         writer::{case::CapturedRun, evidence::NewCase, input::JobInput},
     },
-    precedents::{Case, Listing, Origin},
+    precedents::{Case, CaseOrigin, Listing},
     privacy::sanitize::without_markers,
 };
 
@@ -69,7 +69,7 @@ impl CapturedRun {
     /// The case of an import with the timestamp `stamp_ms`, whose texts are masked already.
     pub fn for_precedents(&self, listing: &Listing, is_listing_fixed: bool, stamp_ms: u64, position: u64) -> Case {
         let JobInput { source, grade, transcript, .. } = &self.input;
-        let verdict = Verdict {
+        let verdict = GradedCase {
             run: &Run { task: transcript.task.clone(), steps: transcript.steps.clone(), ..Run::default() },
             outcome: grade.outcome,
             expected: grade.expected.as_deref(),
@@ -81,7 +81,7 @@ impl CapturedRun {
         Case {
             id: source.id().into(),
             agent: source.precedents_agent(),
-            origin: Origin::Import { stamp_ms },
+            origin: CaseOrigin::Import { stamp_ms },
             graded_ms: stamp_ms,
             dated_ms: source.dated_ms,
             position,

@@ -8,8 +8,8 @@ use crate::{
     api::ApiResult,
     learning::{
         live_run::RunTools,
-        run_log::{grade::CaseGrade, source::Source},
-        worker::Plan,
+        run_log::{grade::CaseGrade, source::CaseSource},
+        worker::InductionPlan,
         writer::{
             case::{CapturedRun, without_secrets},
             evidence::{Habit, RunCounts, State, Urgency},
@@ -74,7 +74,7 @@ impl Intake {
     }
 
     /// Durably keeps a run that has a track, unless it has neither new steps nor a new grade. Returns its jobs' number.
-    pub(super) fn queue_on_track(&self, plan: &Plan, mut run: CapturedRun) -> ApiResult<u64> {
+    pub(super) fn queue_on_track(&self, plan: &InductionPlan, mut run: CapturedRun) -> ApiResult<u64> {
         let bank = run.input.source.bank;
         let id = run.input.source.id();
         let mut evidence = self.evidence.lock();
@@ -117,7 +117,7 @@ impl Intake {
 }
 
 /// Late feedback may come without the run's setup, which the `kept` case of that run still has.
-fn fill_gaps(source: &mut Source, kept: Source) {
+fn fill_gaps(source: &mut CaseSource, kept: CaseSource) {
     if source.work.is_empty() {
         source.work = kept.work;
     }

@@ -6,7 +6,7 @@ use super::KnownLessons;
 use crate::{
     environment::environment_of,
     learning::{
-        run_log::source::{Inquiry, Source},
+        run_log::source::{CaseSource, Inquiry},
         writer::{input::JobInput, visits::Visits},
     },
     scope::{Host, HostKey, Place, ToolSet},
@@ -14,7 +14,7 @@ use crate::{
 
 /// The places that a job is about.
 pub(in crate::learning::writer) struct JobPlaces<'a> {
-    source: &'a Source,
+    source: &'a CaseSource,
     /// The visited hosts, and the domains above them.
     hosts: BTreeSet<Host>,
     key: Option<HostKey>,

@@ -9,7 +9,7 @@ use folklore_store::{
 use super::KnownLessons;
 use crate::{
     learning::{
-        run_log::source::{Inquiry, Source},
+        run_log::source::{CaseSource, Inquiry},
         writer::{input::JobInput, reflection::KnownRoutine},
     },
     privacy::sanitize::redacted,
@@ -24,7 +24,7 @@ impl KnownLessons {
         input.job.has_routines = input.job.keeps_routines || (source.is_merge() && self.has_routines(source));
     }
 
-    fn has_routines(&self, source: &Source) -> bool {
+    fn has_routines(&self, source: &CaseSource) -> bool {
         let tags = Vec::from_iter(
             source.projects.first().map(String::as_str).into_iter().chain([LessonMark::Routine.index_key()]),
         );
@@ -32,7 +32,7 @@ impl KnownLessons {
     }
 
     /// Whether a job's runs were offered the script tool, or the job was queued for a routine.
-    fn keeps_routines(&self, source: &Source) -> bool {
+    fn keeps_routines(&self, source: &CaseSource) -> bool {
         let asked = source.inquiry.as_ref().map_or(&[][..], Inquiry::lessons);
         let mut asked = asked.iter().filter_map(|id| self.ingest.catalogue().lesson(id).ok()?);
         source.tool_fingerprints.has_script_tool()

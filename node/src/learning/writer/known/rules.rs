@@ -16,7 +16,7 @@ use super::KnownLessons;
 use crate::{
     banks::shards::Shards,
     learning::{
-        run_log::source::{Inquiry, Source},
+        run_log::source::{CaseSource, Inquiry},
         writer::{
             input::JobInput,
             rewrites::is_same_rule,
@@ -181,7 +181,7 @@ impl KnownLessons {
     }
 
     /// False if another site has dealt with the rules of a merge while its job was waiting.
-    pub fn has_open_pair(&self, source: &Source) -> bool {
+    pub fn has_open_pair(&self, source: &CaseSource) -> bool {
         let mergeable = |id| self.ingest.library().rule(&source.bank, id).filter(|rule| self.is_mergeable(rule));
         let (pairs, _) = source.inquiry.as_ref().map_or(&[][..], Inquiry::lessons).as_chunks();
         pairs
@@ -199,7 +199,7 @@ impl KnownLessons {
     }
 
     /// Whether a text differs only in its counts from a rule that a person has removed.
-    pub fn repeats_removed(&self, source: &Source, text: &str) -> bool {
+    pub fn repeats_removed(&self, source: &CaseSource, text: &str) -> bool {
         let catalogue = self.ingest.catalogue();
         let tags = Vec::from_iter(
             source.projects.first().map(String::as_str).into_iter().chain([LessonMark::Rule.index_key()]),

@@ -10,7 +10,7 @@ use crate::{
     config::private_files as files,
     integrity,
     learning::{
-        worker::Plan,
+        worker::InductionPlan,
         writer::{case::CapturedRun, input::JobInput, short_hash},
     },
 };
@@ -53,7 +53,7 @@ impl Queue {
     }
 
     /// Queues the oldest of those runs, as far as there is room.
-    pub fn queue_overflow(&self, plan: &Plan) -> ApiResult<()> {
+    pub fn queue_overflow(&self, plan: &InductionPlan) -> ApiResult<()> {
         let mut paths: Vec<_> = self.overflow_names()?.iter().map(|name| self.home.join(DIR).join(name)).collect();
         paths.sort_by_cached_key(|path| Reverse(fs::metadata(path).ok().map(|file| files::age(&file))));
         for path in paths.iter().take(MAX_QUEUED_AT_ONCE) {

@@ -15,7 +15,7 @@ use crate::{
         ingest::SourceId,
         run_log::{
             case::{CaseSteps, StoredCase},
-            source::Source,
+            source::CaseSource,
         },
         writer::{input::JobInput, short_hash},
     },
@@ -99,11 +99,11 @@ impl Queue {
     }
 
     /// Like [`Self::detach_from_conversation`], for the sources that `is_leaving`.
-    pub(in crate::learning::writer) fn detach_from(&self, is_leaving: impl Fn(&Source) -> bool) -> ApiResult<()> {
+    pub(in crate::learning::writer) fn detach_from(&self, is_leaving: impl Fn(&CaseSource) -> bool) -> ApiResult<()> {
         self.detach(|_| true, is_leaving)
     }
 
-    fn detach(&self, may_be_leaving: impl Fn(&str) -> bool, is_leaving: impl Fn(&Source) -> bool) -> ApiResult<()> {
+    fn detach(&self, may_be_leaving: impl Fn(&str) -> bool, is_leaving: impl Fn(&CaseSource) -> bool) -> ApiResult<()> {
         for (_, id) in self.input_jobs().into_iter().filter(|(_, id)| may_be_leaving(id)) {
             if let Ok(InputFile::Case(case)) = InputFile::read(&self.path(&id))
                 && is_leaving(&case.source)

@@ -30,7 +30,7 @@ pub(crate) use self::{correction::Correction, prompt::prompt_view, removed::Remo
 use super::{input::JobInput, job_context::ShownRun};
 use crate::{
     api::ReportVerdict,
-    learning::run_log::source::{Inquiry, Source},
+    learning::run_log::source::{CaseSource, Inquiry},
     privacy::sanitize::{WordJudgement, routine},
     scope::{Place, StatedScope},
 };
@@ -269,7 +269,7 @@ impl Note {
     }
 
     /// Whether a run supports it. Unless the model names some, those do that the job was queued for.
-    pub fn rests_on(&self, source: &Source, run: &ShownRun) -> bool {
+    pub fn rests_on(&self, source: &CaseSource, run: &ShownRun) -> bool {
         match (&self.runs, &source.inquiry) {
             (Some(listed), _) => listed.contains(&run.place.number),
             (None, Some(Inquiry::Relearning(relearning))) => relearning.runs.contains(&run.id),

@@ -9,7 +9,7 @@ use crate::{
     learning::{
         render::{DETAILS, Detail, PASSED_DETAIL, PromptBudget, WHOLE, corrected_details, quoted, shortened},
         run_log::source::Inquiry,
-        worker::Plan,
+        worker::InductionPlan,
         writer::input::JobInput,
     },
 };
@@ -199,7 +199,7 @@ impl Reflection {
 }
 
 /// A prompt as a dry run shows it.
-pub(crate) fn prompt_view(prompt: &Prompt, plan: &Plan) -> PromptView {
+pub(crate) fn prompt_view(prompt: &Prompt, plan: &InductionPlan) -> PromptView {
     let prompt = prompt.outgoing();
     PromptView {
         ask: Ask::Lessons,

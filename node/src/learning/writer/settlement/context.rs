@@ -9,7 +9,7 @@ use crate::{
     learning::{
         ingest::WaitingLesson,
         lines,
-        questions::Question,
+        questions::KeptQuestion,
         source_id::SourceId,
         writer::{
             LessonWriter,
@@ -61,8 +61,8 @@ impl LessonWriter {
     }
 }
 
-/// Adds a question's text to the correction that [confirms](Question::confirmation) it, for this call only.
-fn quote_confirmed(JobInput { source, grade, job, .. }: &mut JobInput, questions: &[Question]) {
+/// Adds a question's text to the correction that [confirms](KeptQuestion::confirmation) it, for this call only.
+fn quote_confirmed(JobInput { source, grade, job, .. }: &mut JobInput, questions: &[KeptQuestion]) {
     let others = job.others.iter_mut().map(|run| (run.id, &mut run.grade));
     for (run, grade) in others.chain([(source.id(), grade)]) {
         let Some(correction) = &mut grade.correction else { continue };

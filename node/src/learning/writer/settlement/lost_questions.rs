@@ -7,11 +7,11 @@ use folklore_protocol::BankId;
 use crate::{
     api::ApiResult,
     learning::{
-        questions::Question,
+        questions::KeptQuestion,
         source_id::SourceId,
         writer::{LessonWriter, feedback_context::FeedbackContext},
     },
-    mistakes::{Effect, UnusedFeedback},
+    mistakes::{IneffectiveFeedback, WriterResponse},
 };
 
 const LOST: &str = "its question was deleted before the answer, because a run or a lesson that the writer had read with it \
@@ -19,7 +19,7 @@ const LOST: &str = "its question was deleted before the answer, because a run or
 
 impl LessonWriter {
     /// The feedback on this site's runs that has changed nothing, the latest first.
-    pub fn unused_feedback(&self, bank: &BankId) -> ApiResult<Vec<UnusedFeedback>> {
+    pub fn unused_feedback(&self, bank: &BankId) -> ApiResult<Vec<IneffectiveFeedback>> {
         // An obsolete question is no longer listed, and the journal learns of that only at the writer's next commit.
         let mut lost = Vec::new();
         for question in self.obsolete_questions()? {
@@ -30,9 +30,9 @@ impl LessonWriter {
 
     /// Deletes the questions that may have words of any of `sources`.
     pub(in crate::learning::writer) fn erase_questions(&self, sources: &[SourceId]) -> ApiResult<()> {
-        let is_unwanted = |question: &Question| question.sources.iter().any(|source| sources.contains(source));
+        let is_unwanted = |question: &KeptQuestion| question.sources.iter().any(|source| sources.contains(source));
         for question in self.questions.all()?.iter().filter(|it| it.is_open() && is_unwanted(it)) {
-            self.resolve(question, &Effect::Nothing(LOST.into()))?;
+            self.resolve(question, &WriterResponse::Nothing(LOST.into()))?;
         }
         self.questions.erase_all(is_unwanted)
     }
@@ -46,15 +46,15 @@ impl LessonWriter {
         for question in &obsolete {
             // A draft that the job has seen waiting is not lost: its commit has replaced that draft.
             if !question.held.iter().any(|id| context.holds(id)) {
-                self.resolve(question, &Effect::Nothing(LOST.into()))?;
+                self.resolve(question, &WriterResponse::Nothing(LOST.into()))?;
             }
         }
-        let ids = Vec::from_iter(obsolete.iter().map(Question::id));
+        let ids = Vec::from_iter(obsolete.iter().map(KeptQuestion::id));
         let waiting = self.ingest.waiting().all()?;
         self.questions.erase_all(|it| ids.contains(&it.id()) && it.is_obsolete(&waiting))
     }
 
-    fn obsolete_questions(&self) -> ApiResult<Vec<Question>> {
+    fn obsolete_questions(&self) -> ApiResult<Vec<KeptQuestion>> {
         let mut questions = self.questions.all()?;
         if questions.iter().all(|it| it.held.is_empty()) {
             return Ok(Vec::new());

@@ -17,7 +17,7 @@ use crate::{
             },
         },
     },
-    mistakes::Effect,
+    mistakes::WriterResponse,
 };
 
 pub(super) struct Outcome {
@@ -41,11 +41,11 @@ pub(super) enum Reply {
 }
 
 impl Outcome {
-    pub fn effect(&self) -> Effect {
+    pub fn effect(&self) -> WriterResponse {
         match (&self.fixes, &self.reply) {
-            (Some(fixes), _) => Effect::Fixed(fixes.clone()),
-            (None, Some(Reply::Reason(reason))) => Effect::Nothing((*reason).to_owned()),
-            (None, _) => Effect::Question,
+            (Some(fixes), _) => WriterResponse::Fixed(fixes.clone()),
+            (None, Some(Reply::Reason(reason))) => WriterResponse::Nothing((*reason).to_owned()),
+            (None, _) => WriterResponse::Question,
         }
     }
 }

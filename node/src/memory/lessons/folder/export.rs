@@ -16,7 +16,7 @@ use super::{
 use crate::{
     api::{self, ApiError, ApiResult, OtherBanks},
     banks::engine::local_bank,
-    privacy::readers::{Readers, Source},
+    privacy::readers::{LessonSource, Readers},
     recall::{Audience, agents::Agents},
     workspace::project,
 };
@@ -130,6 +130,6 @@ fn given<'a>(rules: &Rules<'_>, current: &[&'a Lesson]) -> Vec<&'a Lesson> {
     let audience = Audience { projects, ..Audience::new(Some(rules.bank.id), OtherBanks::None) };
     let eligibility = rules.lessons.teacher.eligibility(audience).with_all_routines();
     let stored_for = if local_bank::is_local(&rules.bank) { Readers::ThisNode } else { Readers::Members };
-    let is_shared = |lesson: &Lesson| Readers::Members.admit(&Source::of_stored(lesson, &stored_for)).is_ok();
+    let is_shared = |lesson: &Lesson| Readers::Members.admit(&LessonSource::of_stored(lesson, &stored_for)).is_ok();
     current.iter().copied().filter(|it| is_shared(it) && eligibility.obstacle(it, None).is_none()).collect()
 }

@@ -18,7 +18,7 @@ use super::{
 use crate::{
     advisor::places::{PLAYBOOK_BUDGET, RUN_BUDGET},
     api::{self, ApiError, ApiResult, ErrorCode, FileAction, RemovalEffect, RuleFile, RuleText, Span},
-    learning::teaching::{Replaced, Stated, Successor, rewording},
+    learning::teaching::{Replaced, Stated, SuccessorLesson, rewording},
     memory::lessons::{removal::Target, teach::PERSON},
     privacy::sanitize::Redactions,
     recall::{compact, kind_of_work::work_tags},
@@ -42,7 +42,7 @@ pub(super) struct Write {
     old: Option<Lesson>,
     /// The successor as it will be stored, without the tags for its history.
     new: Lesson,
-    pub successor: Successor,
+    pub successor: SuccessorLesson,
 }
 
 pub(super) struct Removal {

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use folklore_protocol::{BankId, Outcome};
-use folklore_store::storage::runs::log::{Ending, RunInfo};
+use folklore_store::storage::runs::log::{EndOfRun, RunInfo};
 use tokio::task::spawn_blocking;
 use tokio_util::sync::CancellationToken;
 
@@ -79,7 +79,7 @@ impl States {
 
     /// Erases the steps of a local branch, and has the neighbours erase their copies.
     pub(in crate::memory) fn erase(&self, run: &RunInfo, outcome: Outcome) -> ApiResult<()> {
-        let ending = Ending { lease: lease_of(run), state: run.state, outcome, digest: run.state.0 };
+        let ending = EndOfRun { lease: lease_of(run), state: run.state, outcome, digest: run.state.0 };
         self.banks.store.discard_run(&ending, self.ingest.now_ms())?;
         self.deliveries.announce(&run.name)
     }

@@ -6,7 +6,7 @@ use folklore_protocol::{Evidence, LessonDraft, LessonKind};
 use folklore_store::run::Step;
 
 use crate::privacy::sanitize::{
-    Caller, Operator, OperatorText, Reason, Redactions, Strictness, Supplied, WordJudgement, mask_message,
+    Caller, Operator, PrivacyReason, PromptAndTools, Redactions, Strictness, Supplied, WordJudgement, mask_message,
     private_values_of,
 };
 
@@ -40,7 +40,7 @@ pub(in crate::privacy::sanitize) const NEW_BANK: Case = Case {
 impl Case<'_> {
     pub fn stored(&self, content: &str) -> LessonDraft {
         let mut operator = Operator::default();
-        operator.note(&OperatorText::new(self.prompt, std::iter::empty()).unwrap());
+        operator.note(&PromptAndTools::new(self.prompt, std::iter::empty()).unwrap());
         let [task, correction] = [self.task, self.correction].map(|text| {
             let mut text = text.to_owned();
             mask_message(&mut text, self.strictness);
@@ -322,7 +322,7 @@ fn a_writers_own_word_and_a_label_are_no_credentials() {
     ] {
         let stored = case.stored(content);
         assert_eq!(stored.content, content);
-        assert!(!private_values_of(&stored, true).contains(&Reason::Credential), "it would be held: {content}");
+        assert!(!private_values_of(&stored, true).contains(&PrivacyReason::Credential), "it would be held: {content}");
         assert_eq!(withheld(stored, &Supplied::approved()).content, content);
     }
 }

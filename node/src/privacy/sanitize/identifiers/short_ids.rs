@@ -10,7 +10,7 @@ use folklore_store::run::Step;
 use super::shared::{labelled_values, names_customer};
 use crate::privacy::sanitize::{
     fields::IDS,
-    routine::{Kind, is_size, tokens},
+    routine::{JsTokenKind, is_size, tokens},
     sources::plain,
     tool_names::called_by,
     words::{among, is_digits, pieces, segments},
@@ -63,7 +63,7 @@ pub(crate) fn ids_in_code<'s>(code: &str, steps: impl Iterator<Item = &'s Step>)
             found.insert(value.to_owned());
         }
     }
-    for literal in tokens(code).iter().filter(|token| matches!(token.kind, Kind::Number | Kind::String)) {
+    for literal in tokens(code).iter().filter(|token| matches!(token.kind, JsTokenKind::Number | JsTokenKind::String)) {
         if tools.contains(&literal.text) {
             continue;
         }

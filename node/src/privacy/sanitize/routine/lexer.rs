@@ -6,7 +6,7 @@ pub(crate) const SUBSTITUTION: &str = "<value>";
 const OPERATORS: [&str; 9] = ["return", "typeof", "case", "of", "in", "yield", "else", "void", "throw"];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum JsTokenKind {
     /// A string or a template string, without its quotes and escapes.
     String,
     /// The text that a regular expression spells out, with a line for each alternative.
@@ -20,35 +20,35 @@ pub(crate) enum Kind {
 }
 
 #[derive(Debug)]
-pub(crate) struct Token {
-    pub kind: Kind,
+pub(crate) struct JsToken {
+    pub kind: JsTokenKind,
     pub text: String,
     /// The offset of its first byte in the code.
     pub at: usize,
 }
 
-impl Token {
+impl JsToken {
     /// Whether it is this name or this sign.
     pub fn is(&self, text: &str) -> bool {
-        matches!(self.kind, Kind::Name | Kind::Sign) && self.text == text
+        matches!(self.kind, JsTokenKind::Name | JsTokenKind::Sign) && self.text == text
     }
 }
 
 /// A template string within whose `${...}` the lexer is.
 struct OpenTemplate {
-    token: Token,
+    token: JsToken,
     open_braces: usize,
 }
 
 struct Lexer<'a> {
     code: &'a str,
     at: usize,
-    tokens: Vec<Token>,
+    tokens: Vec<JsToken>,
     templates: Vec<OpenTemplate>,
 }
 
 /// A template string follows the tokens of its substitutions.
-pub(crate) fn tokens(code: &str) -> Vec<Token> {
+pub(crate) fn tokens(code: &str) -> Vec<JsToken> {
     let mut lexer = Lexer { code, at: 0, tokens: Vec::new(), templates: Vec::new() };
     while let Some(first) = lexer.take() {
         lexer.read_token(first);
@@ -90,11 +90,11 @@ impl<'a> Lexer<'a> {
         let is_name_char = |c: char| c.is_alphanumeric() || matches!(c, '_' | '$');
         let (kind, text) = match first {
             _ if first.is_whitespace() => return,
-            '`' => return self.read_template(Token { kind: Kind::String, text: String::new(), at }),
-            '"' | '\'' => (Kind::String, self.read_string(first)),
+            '`' => return self.read_template(JsToken { kind: JsTokenKind::String, text: String::new(), at }),
+            '"' | '\'' => (JsTokenKind::String, self.read_string(first)),
             '/' => self.read_after_slash(),
             _ if is_name_char(first) => {
-                let kind = if first.is_ascii_digit() { Kind::Number } else { Kind::Name };
+                let kind = if first.is_ascii_digit() { JsTokenKind::Number } else { JsTokenKind::Name };
                 (kind, format!("{first}{}", self.take_while(is_name_char)))
             }
             _ => {
@@ -106,28 +106,28 @@ impl<'a> Lexer<'a> {
                     ('}', Some(open)) => open.open_braces -= 1,
                     _ => {}
                 }
-                (Kind::Sign, first.to_string())
+                (JsTokenKind::Sign, first.to_string())
             }
         };
-        self.tokens.push(Token { kind, text, at });
+        self.tokens.push(JsToken { kind, text, at });
     }
 
-    fn read_after_slash(&mut self) -> (Kind, String) {
+    fn read_after_slash(&mut self) -> (JsTokenKind, String) {
         if self.take_if('/') {
-            (Kind::Comment, self.take_until("\n"))
+            (JsTokenKind::Comment, self.take_until("\n"))
         } else if self.take_if('*') {
-            (Kind::Comment, self.take_until("*/"))
+            (JsTokenKind::Comment, self.take_until("*/"))
         } else if self.follows_value() {
-            (Kind::Sign, "/".into())
+            (JsTokenKind::Sign, "/".into())
         } else {
-            (Kind::Pattern, self.read_pattern())
+            (JsTokenKind::Pattern, self.read_pattern())
         }
     }
 
     fn follows_value(&self) -> bool {
-        self.tokens.iter().rfind(|token| token.kind != Kind::Comment).is_some_and(|last| match last.kind {
-            Kind::Sign => last.is(")") || last.is("]"),
-            Kind::Name => !OPERATORS.contains(&last.text.as_str()),
+        self.tokens.iter().rfind(|token| token.kind != JsTokenKind::Comment).is_some_and(|last| match last.kind {
+            JsTokenKind::Sign => last.is(")") || last.is("]"),
+            JsTokenKind::Name => !OPERATORS.contains(&last.text.as_str()),
             _ => true,
         })
     }
@@ -141,12 +141,12 @@ impl<'a> Lexer<'a> {
     }
 
     /// Reads on to the template's end, or to its next substitution.
-    fn read_template(&mut self, mut token: Token) {
+    fn read_template(&mut self, mut token: JsToken) {
         while let Some(next) = self.take().filter(|next| *next != '`') {
             if next == '$' && self.take_if('{') {
                 token.text += SUBSTITUTION;
                 self.templates.push(OpenTemplate { token, open_braces: 0 });
-                self.tokens.push(Token { kind: Kind::Sign, text: "${".into(), at: self.at - 2 });
+                self.tokens.push(JsToken { kind: JsTokenKind::Sign, text: "${".into(), at: self.at - 2 });
                 return;
             }
             token.text.push(if next == '\\' { self.read_escape() } else { next });

@@ -4,7 +4,7 @@ use super::judge::Scan;
 use crate::privacy::sanitize::{
     names::{Role, hints_at_credential, is_password_word},
     shape::Shape,
-    span::Reason,
+    span::PrivacyReason,
     terms::{is_formula, is_term},
     text::{MAX_VALUE_BYTES, head, is_variable_name, quotation, tail, trim_punctuation},
     words::{among, is_digits, is_listed, pieces},
@@ -133,7 +133,7 @@ impl<'t> Scan<'t> {
         // As in `Module::call(@field)`.
         let is_call = password.ends_with('(');
         if is_pair && !is_call && !is_release && !is_path && !is_package && Shape::of(password) != Shape::Inert {
-            self.add(password, "password", Reason::Credential);
+            self.add(password, "password", PrivacyReason::Credential);
             self.judge(user, "user", Role::Unknown);
         }
     }

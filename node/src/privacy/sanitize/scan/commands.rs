@@ -9,7 +9,7 @@ use super::judge::{MAX_DEPTH, Scan};
 use crate::privacy::sanitize::{
     names::{Role, is_about_login},
     shape::Shape,
-    span::Reason,
+    span::PrivacyReason,
     terms::is_term,
     text::{is_variable_name, quotation, trim_punctuation},
     words::{among, is_digits, is_function_word, pieces},
@@ -165,9 +165,9 @@ impl<'t> Scan<'t> {
         let is_ordinary_word =
             is_phrase && Shape::of(value) == Shape::Uncommon && value.chars().all(char::is_alphabetic);
         if follows_login {
-            self.add(value, "credential", Reason::Credential);
+            self.add(value, "credential", PrivacyReason::Credential);
         } else if (self.is_wary || has_number) && !is_ordinary_word && !value.contains([' ', ':']) && !is_term(value) {
-            self.add(value, "argument", Reason::Unfamiliar);
+            self.add(value, "argument", PrivacyReason::Unfamiliar);
         }
     }
 

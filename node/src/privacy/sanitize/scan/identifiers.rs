@@ -8,7 +8,7 @@ use crate::privacy::sanitize::{
     marker,
     names::{is_credential_word, mentions_credential},
     shape::{Shape, is_decorated},
-    span::{Reason, Span},
+    span::{PrivacyReason, Span},
     text::{head, range_in, tail},
     words::{among, is_digits, is_function_word, is_listed, pieces},
 };
@@ -106,7 +106,7 @@ pub(in crate::privacy::sanitize) fn public_ids(command: &str) -> impl Iterator<I
     command.split(|c: char| !c.is_ascii_alphanumeric()).filter(move |word| {
         word.len() >= MIN_ID_BYTES
             && word.bytes().all(|b| b.is_ascii_hexdigit())
-            && is_public(command, &Span::new(range_in(command, word), "", Reason::Opaque))
+            && is_public(command, &Span::new(range_in(command, word), "", PrivacyReason::Opaque))
     })
 }
 
@@ -115,7 +115,7 @@ pub(super) fn is_public(text: &str, span: &Span) -> bool {
     let literal = span.value(text);
     let before = tail(&text[..span.range.start], CONTEXT_BYTES).rsplit('\n').next().unwrap_or_default();
     // After "code", a hexadecimal number is an exit status and not a credential.
-    if span.reason == Reason::Credential && !(before.ends_with("code ") && literal.starts_with("0x")) {
+    if span.reason == PrivacyReason::Credential && !(before.ends_with("code ") && literal.starts_with("0x")) {
         return false;
     }
     if SELF_DESCRIBING.is_match(literal) {
@@ -128,7 +128,7 @@ pub(super) fn is_public(text: &str, span: &Span) -> bool {
     let names: Vec<&str> = pieces(before).filter(|word| !is_digits(word) && !is_function_word(word)).collect();
     let is_named = |list: &str, reach: usize| names.iter().rev().take(reach).any(|word| among(word, list));
     if is_unix_time(literal) && !is_named(PRIVATE_OWNERS, REACH) && !is_named("phone number iban", REACH) {
-        return span.reason == Reason::LongNumber || is_named(SEEDS, 1);
+        return span.reason == PrivacyReason::LongNumber || is_named(SEEDS, 1);
     }
     if is_digits(literal) || digits.len() < literal.len() {
         return literal.len() <= MAX_SEED_BYTES && is_named(SEEDS, 1);

@@ -5,7 +5,7 @@ use crate::privacy::sanitize::{
     names::{Role, SECRET_KEYS, hints_at_credential, is_plain_key_field},
     placeholder,
     shape::{Shape, is_wording},
-    span::{Reason, Span},
+    span::{PrivacyReason, Span},
     terms::{is_formula, is_sentence, is_term},
     text::{is_variable_name, range_in},
     words::{among, is_listed, pieces},
@@ -28,7 +28,7 @@ impl<'t> Scan<'t> {
     }
 
     /// Adds `value`, which must be a slice of the text.
-    pub fn add(&mut self, value: &'t str, name: &str, reason: Reason) {
+    pub fn add(&mut self, value: &'t str, name: &str, reason: PrivacyReason) {
         self.found.push(Span::new(range_in(self.text, value), name, reason));
     }
 
@@ -43,16 +43,18 @@ impl<'t> Scan<'t> {
             (Role::Credential, Shape::Uncommon | Shape::Number(_))
                 if is_plain_key_field(name) && !is_made_like_password(value) =>
             {
-                Reason::Unfamiliar
+                PrivacyReason::Unfamiliar
             }
-            (Role::Credential, _) => Reason::Credential,
-            (_, Shape::Opaque) if marker::is_marker(value) || !value.contains([' ', '/', ':']) => Reason::Opaque,
-            (Role::Ambiguous, Shape::Number(4..)) | (Role::Unknown, Shape::Number(6..)) => Reason::Unfamiliar,
-            (Role::Ambiguous | Role::Unknown, Shape::Opaque) if value.matches(' ').count() < 4 => Reason::Unfamiliar,
+            (Role::Credential, _) => PrivacyReason::Credential,
+            (_, Shape::Opaque) if marker::is_marker(value) || !value.contains([' ', '/', ':']) => PrivacyReason::Opaque,
+            (Role::Ambiguous, Shape::Number(4..)) | (Role::Unknown, Shape::Number(6..)) => PrivacyReason::Unfamiliar,
+            (Role::Ambiguous | Role::Unknown, Shape::Opaque) if value.matches(' ').count() < 4 => {
+                PrivacyReason::Unfamiliar
+            }
             (Role::Ambiguous | Role::Unknown, Shape::Uncommon)
                 if !is_qualified_name(value, role) && !is_constant(value) =>
             {
-                Reason::Unfamiliar
+                PrivacyReason::Unfamiliar
             }
             _ => return,
         };
@@ -60,7 +62,7 @@ impl<'t> Scan<'t> {
             return;
         }
         // The password of `user:password` may be repeated without its user.
-        if reason == Reason::Credential
+        if reason == PrivacyReason::Credential
             && let Some((user, password)) = value.split_once(':')
             && !user.is_empty()
             && password.len() > 3

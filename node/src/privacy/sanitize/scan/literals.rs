@@ -4,7 +4,7 @@ use super::{identifiers::is_pinned, judge::Scan};
 use crate::privacy::sanitize::{
     marker,
     shape::{MIN_RANDOM_LETTERS, Shape, is_decorated, is_opaque},
-    span::Reason,
+    span::PrivacyReason,
     terms::{is_algorithm, is_api_version},
     text::{range_in, trim_punctuation},
     words::{is_digits, segments},
@@ -35,7 +35,7 @@ impl<'t> Scan<'t> {
             let (number, after) = rest[start..].split_at(number_length(&rest[start..]));
             rest = after;
             if !is_attached && number.len() >= MIN_DIGITS && is_long_number(number, is_phone) {
-                self.add(number, "number", Reason::LongNumber);
+                self.add(number, "number", PrivacyReason::LongNumber);
             }
         }
     }
@@ -51,17 +51,17 @@ impl<'t> Scan<'t> {
         let is_encoded =
             opaque * 2 > word.len() && !is_pinned(word) && !word.contains('.') && !word.starts_with(['/', '-']);
         if is_encoded || is_decorated(word) && !word.starts_with(['$', '%']) {
-            return self.add(word, "", Reason::Opaque);
+            return self.add(word, "", PrivacyReason::Opaque);
         }
         // A key with a prefix or in groups is one value, but the rest of a path or a host name is not.
         if opaque > 0 {
             for part in word.split(['/', '\\', '.', '@', '?', '&']).filter(|part| segments(part).any(is_opaque)) {
-                self.add(part, "", Reason::Opaque);
+                self.add(part, "", PrivacyReason::Opaque);
             }
         }
         let is_url = word.starts_with("//");
         for part in word.split(|c| is_url && matches!(c, '/' | '?')).filter(|part| is_grouped(part)) {
-            self.add(part, "", Reason::Opaque);
+            self.add(part, "", PrivacyReason::Opaque);
         }
     }
 }

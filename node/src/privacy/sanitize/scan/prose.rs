@@ -11,7 +11,7 @@ use crate::privacy::sanitize::{
     marker,
     names::{ATTRIBUTES, Role, SETTINGS, TABLE_KEYS, is_other_cue, is_password_word, is_plain_key_field, makes_secret},
     shape::{SIZES, Shape, is_plain},
-    span::Reason,
+    span::PrivacyReason,
     terms::{is_algorithm, is_term},
     text::{MAX_VALUE_BYTES, head, is_variable_name, quotation, range_in, trim_punctuation},
     tool_form::has_form_of_tool,
@@ -175,7 +175,7 @@ impl<'t> Scan<'t> {
                     && could_be_chosen(word)
                     && !word.text.ends_with('?')
                 {
-                    self.add(word.text, "input", Reason::Credential);
+                    self.add(word.text, "input", PrivacyReason::Credential);
                 } else if depth < MAX_DEPTH {
                     self.sentences(word.text, depth + 1);
                 }
@@ -184,7 +184,7 @@ impl<'t> Scan<'t> {
             } else if is_verb(word.text, before, after) || is_plain_key(word, after) {
                 continue;
             } else if is_typed_number(word.text, before) {
-                self.add(word.text, "input", Reason::Credential);
+                self.add(word.text, "input", PrivacyReason::Credential);
             } else if word.text.eq_ignore_ascii_case("identified")
                 && after.first().is_some_and(|next| among(next.text, "by with"))
                 || is_password_word(word.text)
@@ -215,7 +215,7 @@ impl<'t> Scan<'t> {
             return;
         }
         if is_numbered_name(word) {
-            return self.add(word, "", Reason::Unfamiliar);
+            return self.add(word, "", PrivacyReason::Unfamiliar);
         }
         let needed = if has_number {
             1
@@ -230,7 +230,7 @@ impl<'t> Scan<'t> {
             && marker::find(word).next().is_none()
             && pieces(word).filter(is_uncommon).count() >= needed
         {
-            self.add(word, "", Reason::Unfamiliar);
+            self.add(word, "", PrivacyReason::Unfamiliar);
         }
     }
 
@@ -281,19 +281,19 @@ impl<'t> Scan<'t> {
                 && !is_in_list
                 && let Some(password) = password_of_pair(word, previous).filter(is_password)
             {
-                self.add(password, cue.name(), Reason::Credential);
+                self.add(password, cue.name(), PrivacyReason::Credential);
             } else if !is_phrase && (!cue.admits(word.text) || cue.is_everyday_noun() && !is_value && !is_generated) {
                 // The sentence may still name the value later.
             } else if is_value && could_be_chosen(word) || is_phrase {
                 let last = if may_be_phrase { end_of_passphrase(&cue.after[at..]).unwrap_or(word) } else { word };
                 let range = range_in(self.text, word.text).start..range_in(self.text, last.text).end;
-                self.add(&self.text[range], cue.name(), Reason::Credential);
+                self.add(&self.text[range], cue.name(), PrivacyReason::Credential);
             } else if is_pin
                 || looks_chosen(word.text)
                 || cue.is_password && is_value && has_every_class(word.text)
                 || cue.is_password && previous == "to" && matches!(Shape::of(word.text), Shape::Number(6..))
             {
-                self.add(word.text, cue.name(), Reason::Credential);
+                self.add(word.text, cue.name(), PrivacyReason::Credential);
             }
             if word.ends_clause && !word.is_quoted {
                 break;
@@ -317,7 +317,7 @@ impl<'t> Scan<'t> {
                 || cue.is_password && !is_latin(cue.text);
             let is_chosen = is_value && could_be_chosen(word) || cue.is_password && looks_chosen(word.text);
             if is_chosen && cue.admits(word.text) {
-                self.add(word.text, cue.name(), Reason::Credential);
+                self.add(word.text, cue.name(), PrivacyReason::Credential);
             }
         }
     }

@@ -12,7 +12,7 @@ use crate::privacy::sanitize::{
     names::{hints_at_credential, mentions_credential},
     scan::{Syntax, scan},
     shape::{is_decorated, is_opaque},
-    span::{Reason, Span},
+    span::{PrivacyReason, Span},
     strictness::MIN_KEY_BYTES,
     terms::is_term,
     text::{head, is_variable_name, tail},
@@ -71,14 +71,18 @@ impl Supplied {
 
 fn is_sample(text: &str, span: &Span, subject: NoteSubject) -> bool {
     let value = span.value(text);
-    if span.reason == Reason::Credential || hints_at_credential(&span.name) || marker::find(value).next().is_some() {
+    if span.reason == PrivacyReason::Credential
+        || hints_at_credential(&span.name)
+        || marker::find(value).next().is_some()
+    {
         return false;
     }
     let before = tail(&text[..span.range.start], CONTEXT_BYTES).rsplit('\n').next().unwrap_or_default();
     let after = head(&text[span.range.end..], CONTEXT_BYTES).split('\n').next().unwrap_or_default();
     let is_short = segments(value).all(|part| part.len() < MIN_KEY_BYTES || !is_opaque(part));
     if subject == NoteSubject::WebSite && !mentions_credential(before) && !mentions_credential(after) {
-        let is_grouped_key = value.len() >= MIN_KEY_BYTES && span.reason != Reason::Unfamiliar && may_be_key(value);
+        let is_grouped_key =
+            value.len() >= MIN_KEY_BYTES && span.reason != PrivacyReason::Unfamiliar && may_be_key(value);
         if is_short && !is_grouped_key && !is_decorated(value) {
             return true;
         }
@@ -87,8 +91,9 @@ fn is_sample(text: &str, span: &Span, subject: NoteSubject) -> bool {
         Position::Selector => is_short,
         Position::Url => !URL_SIGNS.split(value).any(may_be_key),
         Position::Code => {
-            let is_word = span.reason == Reason::Unfamiliar && !span.name.is_empty() && !is_variable_name(&span.name);
-            let is_code = span.reason == Reason::Opaque && value.len() < MIN_KEY_BYTES;
+            let is_word =
+                span.reason == PrivacyReason::Unfamiliar && !span.name.is_empty() && !is_variable_name(&span.name);
+            let is_code = span.reason == PrivacyReason::Opaque && value.len() < MIN_KEY_BYTES;
             (is_word || is_code) && !may_be_key(value)
         }
         Position::Elsewhere => false,

@@ -13,7 +13,7 @@ use crate::privacy::sanitize::{
     names::mentions_credential,
     scan::{self, Syntax},
     shape::Shape,
-    span::Reason,
+    span::PrivacyReason,
     steps::reads_manual,
     text::head,
 };
@@ -64,9 +64,9 @@ impl RecentValue {
     pub fn in_step(conversation: u32, step: &Step, previous_error: Option<&ErrorSignature>) -> Vec<Self> {
         let mut supplied = Supplied::default();
         if step.is_call() {
-            supplied.note(&step.action, Syntax::Command, false, Reason::LongNumber);
+            supplied.note(&step.action, Syntax::Command, false, PrivacyReason::LongNumber);
         } else {
-            supplied.note(&step.observation, Syntax::Prose, false, Reason::LongNumber);
+            supplied.note(&step.observation, Syntax::Prose, false, PrivacyReason::LongNumber);
         }
         let mut values = Vec::new();
         for (fingerprint, name) in &supplied.values.names {

@@ -7,7 +7,7 @@ use crate::privacy::sanitize::{
     marker::{self, Fingerprint},
     names::mentions_credential,
     scan::{Syntax, credential_patterns, scan},
-    span::Reason,
+    span::PrivacyReason,
 };
 
 /// The values that are looked up for one lesson or note file.
@@ -44,7 +44,9 @@ impl Supplied {
         for line in text.lines() {
             let is_about_credential = mentions_credential(line);
             for span in scan(line, Syntax::Prose, is_wary) {
-                if span.reason == Reason::Credential || span.reason == Reason::Opaque && is_about_credential {
+                if span.reason == PrivacyReason::Credential
+                    || span.reason == PrivacyReason::Opaque && is_about_credential
+                {
                     credentials.insert(span.value(line));
                 } else {
                     doubtful.insert(span.value(line));
@@ -69,5 +71,5 @@ fn has_word(line: &str, value: &str) -> bool {
 
 fn gives_as_credential(line: &str, value: &str) -> bool {
     let mut spans = scan(line, Syntax::Prose, false).into_iter().chain(credential_patterns(line));
-    spans.any(|span| span.reason == Reason::Credential && span.value(line).contains(value))
+    spans.any(|span| span.reason == PrivacyReason::Credential && span.value(line).contains(value))
 }

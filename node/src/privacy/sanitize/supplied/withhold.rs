@@ -16,16 +16,21 @@ use folklore_store::{
 };
 
 use super::Supplied;
-use crate::privacy::sanitize::{
-    audit::{TRACKED_TAG, private_values_of},
-    marker::{self, Fingerprint},
-    names::mentions_credential,
-    placeholder, reference, render,
-    scan::{Syntax, is_labelled_id, scan},
-    shape::Shape,
-    span::{Reason, Span, disjoint, is_within},
+use crate::{
+    environment::FALSE_EXPIRY_PREFIX,
+    privacy::{
+        personal::SCOPE_PREFIX,
+        sanitize::{
+            audit::{TRACKED_TAG, private_values_of},
+            marker::{self, Fingerprint},
+            names::mentions_credential,
+            placeholder, reference, render,
+            scan::{Syntax, is_labelled_id, scan},
+            shape::Shape,
+            span::{PrivacyReason, Span, disjoint, is_within},
+        },
+    },
 };
-use crate::{environment::FALSE_EXPIRY_PREFIX, privacy::personal::SCOPE_PREFIX};
 
 /// So many words in a row identify a message.
 const MIN_MESSAGE_WORDS: usize = 5;
@@ -69,7 +74,7 @@ impl Supplied {
         let title = draft.title.clone();
         for (text, limit) in texts(draft) {
             let mut own = this.private_spans(text, &ids, is_wary);
-            own.retain(|span| span.reason != Reason::Credential || !is_one_of(&words, span, text));
+            own.retain(|span| span.reason != PrivacyReason::Credential || !is_one_of(&words, span, text));
             all.replace(text, own, limit, &mut withheld);
         }
         if self.context.caller.has_caller {
@@ -120,7 +125,7 @@ impl Supplied {
         let values = self.values.repeated_in(fields.into_iter().chain(tags).map(String::as_str));
         let mut all = Self { values, context: self.context.clone() };
         for (text, _) in texts(draft) {
-            all.note(text, Syntax::Prose, is_wary, Reason::Unfamiliar);
+            all.note(text, Syntax::Prose, is_wary, PrivacyReason::Unfamiliar);
             // A title may be cut in the middle of a value of which only the marker was known.
             let repeated = all.repetitions(text);
             all.values.texts.extend(repeated.iter().map(|span| span.value(text).to_owned()));
@@ -150,7 +155,7 @@ impl Supplied {
         let mut spans = scan(text, Syntax::Prose, is_wary);
         spans.retain(|span| {
             let value = span.value(text);
-            let is_id = span.reason != Reason::Credential && ids.iter().any(|id| id.contains(value));
+            let is_id = span.reason != PrivacyReason::Credential && ids.iter().any(|id| id.contains(value));
             marker::is_marker(value) || !is_id && !self.is_harmless(value, span.reason)
         });
         spans.extend(self.context.caller.find(text));
@@ -160,7 +165,9 @@ impl Supplied {
     /// Names of models and hashes look opaque, so a label loses only what is known or stated to be private.
     fn withhold_from_label(&self, label: &mut String, limit: usize) -> u64 {
         let mut spans = scan(label, Syntax::Prose, false);
-        spans.retain(|span| span.reason == Reason::Credential || marker::find(span.value(label)).next().is_some());
+        spans.retain(|span| {
+            span.reason == PrivacyReason::Credential || marker::find(span.value(label)).next().is_some()
+        });
         spans.extend(self.context.caller.repeated_in(label));
         let mut withheld = Withheld::default();
         self.replace(label, spans, limit, &mut withheld);
@@ -174,16 +181,16 @@ impl Supplied {
         let corrected = vocabulary.correction.find(text);
         let own = own.into_iter().map(|span| (span.reason, span));
         let repeated = self.repetitions(text).into_iter().map(|span| (self.reason_of(span.value(text)), span));
-        let repeated =
-            repeated.filter(|(reason, span)| *reason != Reason::Unfamiliar || !self.is_cleared(span.value(text)));
+        let repeated = repeated
+            .filter(|(reason, span)| *reason != PrivacyReason::Unfamiliar || !self.is_cleared(span.value(text)));
         let mut credentials = Vec::new();
         let mut spans = Vec::new();
         for (reason, span) in own.chain(repeated) {
             let value = span.value(text);
-            let is_corrections = reason == Reason::Unfamiliar
+            let is_corrections = reason == PrivacyReason::Unfamiliar
                 && is_within(&span.range, &corrected)
                 && !self.context.commanded.contains(&Fingerprint::of(value));
-            if reason == Reason::Credential || marker::find(value).next().is_some() {
+            if reason == PrivacyReason::Credential || marker::find(value).next().is_some() {
                 credentials.push(span.range.clone());
                 spans.push(span);
             } else if !is_corrections && !is_within(&span.range, &labels) && self.removes(reason, value, text) {
@@ -192,7 +199,7 @@ impl Supplied {
         }
         if self.context.strictness.removes_customer_data() {
             let identities = vocabulary.correction.identities_in(text).into_iter();
-            spans.extend(identities.map(|range| Span::new(range, "", Reason::Unfamiliar)));
+            spans.extend(identities.map(|range| Span::new(range, "", PrivacyReason::Unfamiliar)));
         }
         let kept = self.context.kept_lines.iter().filter(|line| !line.is_empty());
         let kept = kept.flat_map(|line| text.match_indices(line)).map(|(at, line)| at..at + line.len());
@@ -220,17 +227,17 @@ impl Supplied {
     }
 
     /// Why a known value is private.
-    fn reason_of(&self, value: &str) -> Reason {
+    fn reason_of(&self, value: &str) -> PrivacyReason {
         if self.values.credentials.contains(&Fingerprint::of(value)) {
-            Reason::Credential
+            PrivacyReason::Credential
         } else if Shape::of(value) == Shape::Opaque {
-            Reason::Opaque
+            PrivacyReason::Opaque
         } else {
-            Reason::Unfamiliar
+            PrivacyReason::Unfamiliar
         }
     }
 
-    fn removes(&self, reason: Reason, value: &str, text: &str) -> bool {
+    fn removes(&self, reason: PrivacyReason, value: &str, text: &str) -> bool {
         self.context.strictness.removes(reason, value, text) || self.context.commanded.contains(&Fingerprint::of(value))
     }
 }
@@ -276,7 +283,7 @@ fn is_one_of(words: &[String], span: &Span, text: &str) -> bool {
 }
 
 fn looks_generated(value: &str) -> bool {
-    scan(value, Syntax::Prose, false).iter().any(|span| span.reason != Reason::Unfamiliar)
+    scan(value, Syntax::Prose, false).iter().any(|span| span.reason != PrivacyReason::Unfamiliar)
 }
 
 fn is_by_rules(draft: &LessonDraft) -> bool {

@@ -18,7 +18,7 @@ use crate::privacy::sanitize::{
     placeholder,
     scan::{Syntax, scan},
     shape::is_wording,
-    span::Reason,
+    span::PrivacyReason,
     strictness::Strictness,
     words::{is_listed, segments},
 };
@@ -63,7 +63,7 @@ impl Supplied {
         let mut words = Vec::new();
         for text in [&draft.content, &draft.title, &draft.applies_when, &draft.not_when, &draft.task] {
             let spans = [scan(text, Syntax::Prose, is_wary), self.repetitions(text)].concat();
-            for span in spans.iter().filter(|span| span.reason == Reason::Credential) {
+            for span in spans.iter().filter(|span| span.reason == PrivacyReason::Credential) {
                 let value = span.value(text);
                 let is_cut = text[span.range.end..].trim_start().starts_with('…');
                 if is_cut || !is_wording(value) || self.context.commanded.contains(&Fingerprint::of(value)) {

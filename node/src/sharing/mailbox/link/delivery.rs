@@ -11,7 +11,7 @@ use std::{
 use folklore_protocol::{LessonId, Record};
 use folklore_store::storage::bank::BankInfo;
 
-use super::Link;
+use super::MailboxLink;
 use crate::{
     api::{ApiError, ApiResult},
     sharing::mailbox::{
@@ -26,7 +26,7 @@ const PUSH_WAIT: Duration = Duration::from_secs(5);
 /// A sync that takes longer may not end before the hook of a stopping agent does.
 const STUCK_AFTER: Duration = Duration::from_secs(2);
 
-impl Link {
+impl MailboxLink {
     /// Pushes a new lesson, or else returns the file that it was written to. Fails if neither is possible.
     pub fn deliver(self: &Arc<Self>, lesson: &LessonId) -> ApiResult<Option<PathBuf>> {
         let Some(bank) = &self.bank() else { return Ok(None) };

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use folklore_protocol::RecordId;
 use folklore_store::storage::bank::BankInfo;
 
-use super::Link;
+use super::MailboxLink;
 use crate::{
     api::{ApiError, ApiResult, TimeMs},
     sharing::mailbox::{
@@ -14,7 +14,7 @@ use crate::{
         error::{MailboxError, Result},
         exchange::{Exchange, Progress},
         lesson_files::checkouts,
-        location::Location,
+        location::MailboxLocation,
         notices::Stranded,
         page::{self, PageState},
         project_names::ProjectNames,
@@ -29,7 +29,7 @@ const MAX_WARNINGS: usize = 4;
 /// Leaves room for the warnings about the mailbox itself.
 const MAX_FILE_WARNINGS: usize = 2;
 
-impl Link {
+impl MailboxLink {
     /// Syncs now. The [report](Self::report) has the result.
     pub fn sync(&self) {
         self.sync_at(Pace::Requested);
@@ -266,7 +266,7 @@ impl Link {
     }
 
     /// If the checkout that joined is gone, the git settings are those of the project's latest one.
-    fn location(&self) -> Location {
+    fn location(&self) -> MailboxLocation {
         let mut location = self.settings.location.clone();
         if location.checkout.as_ref().is_some_and(|checkout| !checkout.join(".git").exists()) {
             let moved = self.settings.projects.iter().rev().find_map(|tags| self.context.history.folder(tags));

@@ -8,7 +8,7 @@ use super::{Conversation, check::LIMITS};
 use crate::{
     api::ApiResult,
     learning::{
-        run_log::source::{Inquiry, Source},
+        run_log::source::{CaseSource, Inquiry},
         writer::{
             input::JobInput,
             known::{KnownLessons, LessonSelection},
@@ -82,7 +82,7 @@ fn is_refuted(known: &KnownLessons, inquiry: &Inquiry, Candidate { lesson, stand
 }
 
 /// Jobs do not run in the order of their conversations, and an old transcript must not undo a later decision.
-fn is_newer(known: &KnownLessons, bank: &BankId, lesson: &LessonId, source: &Source) -> bool {
+fn is_newer(known: &KnownLessons, bank: &BankId, lesson: &LessonId, source: &CaseSource) -> bool {
     let dated_ms = match Ledger::new(known.ingest.store()).get(&ledger::dated(bank, lesson)) {
         0 => known.first_taught(bank, lesson).map_or(0, |first| first.at_ms),
         dated_ms => dated_ms,

@@ -12,7 +12,7 @@ use crate::{
     learning::{
         ingest::{Ingest, Relation},
         render::Transcript,
-        run_log::source::{Inquiry, Source},
+        run_log::source::{CaseSource, Inquiry},
         worker::Induction,
         writer::{
             case::CapturedRun,
@@ -26,7 +26,7 @@ use crate::{
 };
 
 impl RunSelection for Conversation {
-    fn takes(&self, _: &Induction, _: &Source) -> bool {
+    fn takes(&self, _: &Induction, _: &CaseSource) -> bool {
         true
     }
 

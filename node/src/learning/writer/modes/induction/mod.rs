@@ -29,7 +29,7 @@ use crate::{
     learning::{
         induction::{check::Checked, trace},
         ingest::{Ingest, JobOutput},
-        worker::{Completion, LoadError, LoadedJob, ModelCalls, ModelError, Work},
+        worker::{Completion, JobLoadError, LoadedJob, ModelCalls, ModelError, Work},
     },
 };
 
@@ -132,20 +132,20 @@ impl Inductions {
         self.fetched.lock().forget_old(Instant::now());
     }
 
-    pub async fn load(self: &Arc<Self>, id: JobId, work: Work) -> Result<Box<dyn LoadedJob>, LoadError> {
+    pub async fn load(self: &Arc<Self>, id: JobId, work: Work) -> Result<Box<dyn LoadedJob>, JobLoadError> {
         let cached = self.fetched.lock().take(&id);
         let (runs, fetched_at) = match cached {
             Some((runs, fetched_at)) => (runs, Some(fetched_at)),
             None => self.load_runs(&work).await.map_err(|error| match error.code {
-                ErrorCode::Unavailable => LoadError::RunsUnavailable(error.message),
-                _ => LoadError::Failed(error.message),
+                ErrorCode::Unavailable => JobLoadError::RunsUnavailable(error.message),
+                _ => JobLoadError::Failed(error.message),
             })?,
         };
         let stage = Stage::of(work.ask, &runs);
         if stage == Stage::Verdict && work.ask == Ask::Lessons && !work.judge {
             let give_up =
                 move |mode: &Self| Ok(mode.fall_back(&work, &runs, "the run has no outcome label and judging is off"));
-            return Err(LoadError::Failed(self.pool.run(self, give_up).await?));
+            return Err(JobLoadError::Failed(self.pool.run(self, give_up).await?));
         }
         if stage == Stage::Nothing {
             tracing::info!(job = %id, ask = work.ask.as_str(), "job is obsolete after relabelling");

@@ -17,7 +17,7 @@ use crate::{
         },
         job_plan::rewords_callers_data,
         render::PromptBudget,
-        worker::{self, ModelCalls, ModelError, Question},
+        worker::{self, ModelCalls, ModelError, ModelQuestion},
     },
     privacy::sanitize::{Caller, Supplied},
 };
@@ -39,7 +39,7 @@ pub(super) async fn verdict(calls: &ModelCalls<'_>, run: &Run) -> Result<Option<
     worker::ask(calls, &mut question).await?.map_err(ModelError::NoVerdict)
 }
 
-impl Question for VerdictQuestion<'_> {
+impl ModelQuestion for VerdictQuestion<'_> {
     type Checked = Result<Option<Run>, String>;
 
     fn render(&mut self, budget: PromptBudget) -> Option<(Prompt, Schemas)> {
@@ -69,7 +69,7 @@ struct LessonsQuestion<'a> {
     shown: &'a [Run],
 }
 
-impl Question for LessonsQuestion<'_> {
+impl ModelQuestion for LessonsQuestion<'_> {
     type Checked = Checked;
 
     fn render(&mut self, budget: PromptBudget) -> Option<(Prompt, Schemas)> {

@@ -22,7 +22,7 @@ use crate::{
         live_run::RunTools,
         obstacle::tool_of,
         render::shortened,
-        run_log::source::{Inquiry, Source},
+        run_log::source::{CaseSource, Inquiry},
         worker::Induction,
         writer::{
             case::CapturedRun,
@@ -97,7 +97,7 @@ impl RunSelection for Playbook {
         run.source.tools = kept_definitions(tools.definitions, &called);
     }
 
-    fn takes(&self, _: &Induction, source: &Source) -> bool {
+    fn takes(&self, _: &Induction, source: &CaseSource) -> bool {
         source.track.as_deref() == self.track()
     }
 

@@ -8,7 +8,7 @@ use crate::{
     api::ApiResult,
     learning::{
         ingest::{SourceId, WaitingLesson},
-        run_log::source::{Inquiry, Source},
+        run_log::source::{CaseSource, Inquiry},
         teaching::{ProjectLesson, Replaced, Role},
         writer::{
             commit::{Background, Commits, Committer},
@@ -65,7 +65,7 @@ impl Commits for Rules {
             || read.any(|id| known.ingest.store().is_forgotten(&id))
     }
 
-    fn repeats_removed(&self, known: &KnownLessons, source: &Source, note: &Note) -> bool {
+    fn repeats_removed(&self, known: &KnownLessons, source: &CaseSource, note: &Note) -> bool {
         known.repeats_removed(source, &note.text)
     }
 

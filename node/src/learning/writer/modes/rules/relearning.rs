@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::learning::{
     ingest::SourceId,
-    run_log::source::{Relearning, Source},
+    run_log::source::{CaseSource, Relearning},
     writer::evidence::{Evidence, EvidenceEntry, MAX_COMPARED, MAX_READ_BYTES, State, by_relevance},
 };
 
@@ -18,7 +18,7 @@ const MAX_SHOWN_AGAIN: usize = 8;
 /// Returns the runs, and the ids of the new ones.
 pub(super) fn choose<'e>(
     evidence: &'e Evidence,
-    source: &Source,
+    source: &CaseSource,
     relearning: &Relearning,
 ) -> (Vec<&'e EvidenceEntry>, BTreeSet<SourceId>) {
     let unread = BTreeSet::from_iter(&relearning.runs);

@@ -15,8 +15,8 @@ use crate::{
     api::{ApiResult, HeldOutCases},
     learning::{
         ingest::{Reflected, SourceId},
-        run_log::source::{HeldOut, Source},
-        worker::{Completion, LoadedJob, ModelCalls, ModelError, Subject},
+        run_log::source::{CaseSource, HeldOut},
+        worker::{Completion, JobMaterial, LoadedJob, ModelCalls, ModelError},
         writer::{LessonWriter, case::is_masked, held_out::right_answer, input::JobInput},
     },
     recall::redacted,
@@ -30,7 +30,7 @@ const AGENT: &str = "held-out cases";
 
 /// What the model is asked, and the right answers, which it does not get.
 pub(crate) struct RuleTest {
-    source: Source,
+    source: CaseSource,
     held_out: HeldOut,
     /// The fixed text of the agent's system prompt.
     instructions: String,
@@ -55,7 +55,7 @@ struct TestCase {
 
 /// How the import's rules have fared.
 struct Scores {
-    source: Source,
+    source: CaseSource,
     held_out: HeldOut,
     cases: Vec<Score>,
 }
@@ -68,7 +68,7 @@ struct Score {
 
 pub(crate) struct TestJob {
     lesson_writer: LessonWriter,
-    subject: Subject,
+    subject: JobMaterial,
     bank: BankId,
     test: Option<RuleTest>,
     scores: Option<Scores>,
@@ -99,7 +99,7 @@ impl LessonWriter {
     /// A test without its rules, which is enough for an estimate. `cases` has those that `held_out` names.
     pub(in crate::learning::writer) fn test_of(
         &self,
-        source: &Source,
+        source: &CaseSource,
         held_out: &HeldOut,
         cases: Vec<JobInput>,
     ) -> RuleTest {
@@ -131,7 +131,7 @@ impl LessonWriter {
     pub(in crate::learning::writer) fn load_test(
         &self,
         input: &JobInput,
-        subject: &Subject,
+        subject: &JobMaterial,
     ) -> ApiResult<Option<TestJob>> {
         let Some(held_out) = input.source.cases_to_test() else { return Ok(None) };
         let test = self.test_with_rules(input, held_out)?;
@@ -210,7 +210,7 @@ impl LessonWriter {
     /// Durably notes what `import --list` says about the cases.
     pub(in crate::learning::writer) fn note_held_out(
         &self,
-        job: &Source,
+        job: &CaseSource,
         held_out: &HeldOut,
         totals: HeldOutCases,
     ) -> ApiResult<()> {

@@ -18,7 +18,7 @@ use crate::{
     api::ApiResult,
     learning::{
         ingest::{Ingest, SourceId},
-        run_log::source::{Inquiry, Source},
+        run_log::source::{CaseSource, Inquiry},
         worker::Induction,
         writer::{
             case::CapturedRun,
@@ -45,7 +45,7 @@ const RELEVANT_OF_RARE_CALL: usize = 12;
 
 impl RunSelection for Rules {
     /// A coding agent's conversations have too little in common.
-    fn takes(&self, settings: &Induction, source: &Source) -> bool {
+    fn takes(&self, settings: &Induction, source: &CaseSource) -> bool {
         settings.has_wide_window() && source.is_comparable()
     }
 
@@ -104,7 +104,7 @@ impl RunSelection for Rules {
 
     /// The job finds the failures in the evidence, with their corrections and with passes beside them.
     fn revision(&self, ingest: &Ingest, lesson: &Lesson, first: CapturedRun, _: &[Run]) -> CapturedRun {
-        let source = Source { work: work_tags(&lesson.tags).cloned().collect(), ..first.input.source };
+        let source = CaseSource { work: work_tags(&lesson.tags).cloned().collect(), ..first.input.source };
         CapturedRun::of_inquiry(&source, Inquiry::Revision { lesson: lesson.id() }, ingest.now_ms())
     }
 }
@@ -222,7 +222,7 @@ fn is_call_rare(runs: &[EvidenceEntry], window: usize) -> bool {
 /// Whether each of the latest `runs` has passed, as far back as no limit can have deleted one.
 ///
 /// A sweep keeps the same number of passes and of failures, so that many of the latest runs are complete.
-fn latest_passes(evidence: &Evidence, runs: &[EvidenceEntry], job: &Source) -> Vec<bool> {
+fn latest_passes(evidence: &Evidence, runs: &[EvidenceEntry], job: &CaseSource) -> Vec<bool> {
     let passes = runs.iter().filter(|it| it.rank.outcome == Outcome::Success).count();
     let complete = if evidence.is_crowded() { passes.max(runs.len() - passes) } else { runs.len() };
     let latest = runs.iter().rev().take(complete.min(MAX_RUNS_OF_AGENT));
@@ -232,7 +232,7 @@ fn latest_passes(evidence: &Evidence, runs: &[EvidenceEntry], job: &Source) -> V
     counted.map(|it| it.rank.outcome == Outcome::Success && !it.is_corrected).collect()
 }
 
-fn terms_of_lessons(ingest: &Ingest, source: &Source) -> ApiResult<Vec<Terms>> {
+fn terms_of_lessons(ingest: &Ingest, source: &CaseSource) -> ApiResult<Vec<Terms>> {
     let mut terms = Vec::new();
     for id in source.inquiry.iter().flat_map(Inquiry::lessons) {
         terms.extend(ingest.catalogue().lesson(id)?.map(|lesson| Terms::of([lesson.text().as_str()])));
@@ -241,7 +241,7 @@ fn terms_of_lessons(ingest: &Ingest, source: &Source) -> ApiResult<Vec<Terms>> {
 }
 
 /// The lessons that a run is known to have been given.
-fn given_to(run: &Source) -> Vec<LessonId> {
+fn given_to(run: &CaseSource) -> Vec<LessonId> {
     let mut lessons = run.unreported.clone();
     if let Some(Inquiry::Guess { given }) = &run.inquiry {
         lessons.extend(given);

@@ -11,7 +11,7 @@ use super::{RuleTest, Score, Scores};
 use crate::learning::{
     induction::{answer, schema::object},
     render::{PromptBudget, WHOLE, quoted, shortened},
-    worker::{self, ModelCalls, ModelError, Question},
+    worker::{self, ModelCalls, ModelError, ModelQuestion},
 };
 
 const INSTRUCTIONS_BYTES: usize = 48_000;
@@ -36,7 +36,7 @@ struct TestQuestion<'a> {
     shown: usize,
 }
 
-impl Question for TestQuestion<'_> {
+impl ModelQuestion for TestQuestion<'_> {
     type Checked = Result<Scores, String>;
 
     fn render(&mut self, budget: PromptBudget) -> Option<(Prompt, Schemas)> {
