@@ -1,4 +1,4 @@
-"""Checks that each crate stays in its layer, on every platform and with all features."""
+"""Checks that no crate depends on what its job rules out, on every platform and with all features."""
 
 import json
 import re
@@ -7,15 +7,18 @@ import sys
 from pathlib import Path
 
 ASYNC_IO = "tokio|libp2p.*|reqwest"
+# Every other crate of the daemon depends on one of these.
+DAEMON = "stats|banks"
 # The directories of workspace members, and what they must not reach: members by directory, other crates by name.
 RULES = {
     "protocol/.*": f"{ASYNC_IO}|sled|(store|node|sim)/.*",
     "store/.*": f"{ASYNC_IO}|(node|sim)/.*",
     "sim/.*": f"{ASYNC_IO}|node/.*",
-    "node/.+": "node/",
+    # These run in a process of their own, and reach the daemon over HTTP.
+    "node/(client|gateway|hooks)/": f"node/({DAEMON})/",
     "node/formats/": ASYNC_IO,
     "node/models/": "libp2p.*",
-    "node/script/": f"{ASYNC_IO}|(protocol|store)/.*",
+    "node/script-engine/": f"{ASYNC_IO}|(protocol|store)/.*",
     "node/net/": "axum|reqwest|store/",
 }
 # The simulator's tests must be deterministic too.

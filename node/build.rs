@@ -1,7 +1,8 @@
 //! Records the commit that the program is built from, and that commit's time.
 //!
 //! The sources are `FOLKLORE_BUILD_COMMIT` and `FOLKLORE_BUILD_COMMIT_TIME`, the file that `cargo package` adds, and
-//! git, in this order. Without any of them both stay empty. A debug build asks git again only when `src` changes.
+//! git, in this order. Without any of them both stay empty. A debug build asks git again only when the source of a
+//! crate in this folder changes.
 
 use std::{env, fs, path::Path, process::Command};
 
@@ -43,9 +44,19 @@ fn checked_out() -> Option<(String, Option<String>)> {
         watch_head();
     } else {
         // Each run of this script recompiles the crate and its tests, which a commit alone must not cost a developer.
-        println!("cargo::rerun-if-changed=src");
+        watch_sources();
     }
     head.split_once(' ').map(|(commit, time)| (commit.to_owned(), Some(time.to_owned())))
+}
+
+fn watch_sources() {
+    println!("cargo::rerun-if-changed=src");
+    for folder in fs::read_dir(".").into_iter().flatten().flatten() {
+        let sources = folder.path().join("src");
+        if sources.join("lib.rs").exists() {
+            println!("cargo::rerun-if-changed={}", sources.display());
+        }
+    }
 }
 
 fn watch_head() {

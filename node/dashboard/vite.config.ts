@@ -8,7 +8,7 @@ export default defineConfig({
   build: {
     license: { fileName: "licenses.txt" },
     modulePreload: false,
-    // node/src/interfaces/http/dashboard.rs embeds the files by name.
+    // node/api-server/src/http/dashboard.rs embeds the files by name.
     rolldownOptions: { output: { entryFileNames: "app.js", assetFileNames: "app[extname]" } },
   },
   server: { proxy: daemon ? { "/v1": { target: daemon, changeOrigin: true, headers: { origin: daemon } } } : {} },

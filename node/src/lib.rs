@@ -22,35 +22,6 @@
 //! All of them build on `stats`, `config`, [`embedding`], `scope`, `privacy`, `workspace`, `packages`,
 //! `environment`, `host`, [`api`], `activity` and `timing`.
 
-use folklore_store::integrity;
-
-mod activity;
-mod advisor;
-pub mod api;
 mod backtest;
-mod banks;
 pub mod cli;
-pub mod config;
-mod conversations;
-pub mod daemon;
 mod demo;
-pub mod embedding;
-mod environment;
-mod host;
-mod interfaces;
-pub mod learning;
-mod memory;
-mod migrations;
-mod mistakes;
-mod packages;
-mod precedents;
-mod privacy;
-mod prompts;
-mod recall;
-mod scope;
-mod scripts;
-mod sharing;
-mod stats;
-mod tables;
-mod timing;
-mod workspace;

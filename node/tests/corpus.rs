@@ -1,6 +1,6 @@
 //! The corpus of the fuzz targets for tickets and files, replayed; see `protocol/tests/corpus.rs`.
 
-use folklore_node::api::ticket::Ticket;
+use folklore_api::Ticket;
 use folklore_protocol::Keypair;
 
 #[path = "../../tests/fuzz/src/replay.rs"]

@@ -55,7 +55,7 @@ impl Ran {
     }
 }
 
-/// Divides the pauses between a debug build's background jobs. `node/src/timing.rs` reads these variables.
+/// Divides the pauses between a debug build's background jobs. `node/pacing/src/timing.rs` reads these variables.
 pub const SPEEDUP: &str = "FOLKLORE_TEST_SPEEDUP";
 /// Multiplies a debug build's short waits, such as a hook's for the daemon. Remove it where that wait must expire.
 pub const WAIT_FACTOR: &str = "FOLKLORE_TEST_WAIT_FACTOR";

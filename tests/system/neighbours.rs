@@ -16,7 +16,7 @@ fn the_inviter_sheds_its_guests_except_those_that_configured_it() {
         guest.up_args.extend(["--peer".into(), address.as_str().into()]);
     }
     for guest in &mut guests {
-        guest.env.push(("FOLKLORE_LOG".into(), "folklore_node=info,folklore_net=info".into()));
+        guest.env.push(("FOLKLORE_LOG".into(), "folklore=info".into()));
         guest.up();
         guest.json(["bank", "join", &host.ticket()]);
     }

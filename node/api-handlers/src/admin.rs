@@ -5,50 +5,50 @@ mod capacity;
 mod doctor;
 mod fleet;
 mod health;
-mod load;
+pub(crate) mod load;
 mod lost_rules;
-mod recovery;
+pub(crate) mod recovery;
 mod review;
 mod secrets;
 mod shards;
-mod stores;
+pub(crate) mod stores;
 
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 
+use folklore_api::{self as api, ApiError, ApiResult};
+use folklore_banks::{Banks, Peers, Snapshot, wait};
+use folklore_embedding::{Reranker, reranker};
+use folklore_ingest::Ingest;
+use folklore_model_jobs::Induction;
 use folklore_net::{NetworkHandle, Route};
+use folklore_recall::{Embedders, Review, ScanAge};
+use folklore_sharing::Mailboxes;
+use folklore_stats::{
+    BankSample, Direction, HealthSample, MAX_BANK_LABELS, Metrics, MetricsState, ReviewSample, bank_label,
+};
 use folklore_store::redact::RULES_VERSION;
 use parking_lot::Mutex;
 
-pub use self::recovery::Opening;
-pub(crate) use self::{load::check_losses, stores::check_closed_stores};
+pub(crate) use self::recovery::Opening;
 use super::{grades::Outbox, jobs::Jobs, threads::Threads};
-use crate::{
-    api::{self, ApiError, ApiResult},
-    banks::{blocking::wait, engine::Snapshot, peers::Peers, service::Banks},
-    embedding::reranker::{self, Reranker},
-    learning::{ingest::Ingest, worker::Induction},
-    recall::{embedders::Embedders, examples::corrected::ScanAge, review::Review},
-    sharing::mailbox::Mailboxes,
-    stats::metrics::{self, BankSample, HealthSample, MAX_BANK_LABELS, Metrics, bank_label},
-};
 
-pub(crate) struct Admin {
-    pub(super) network: NetworkHandle,
-    pub(super) metrics: Arc<Metrics>,
-    pub(super) induction: Arc<Induction>,
-    pub(super) ingest: Ingest,
-    pub(super) banks: Arc<Banks>,
-    pub(super) peers: Arc<Peers>,
-    pub(super) embedders: Arc<Embedders>,
+pub struct Admin {
+    pub(crate) network: NetworkHandle,
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) induction: Arc<Induction>,
+    pub(crate) ingest: Ingest,
+    pub(crate) banks: Arc<Banks>,
+    pub(crate) peers: Arc<Peers>,
+    pub(crate) embedders: Arc<Embedders>,
     pub reranker: Arc<Reranker>,
-    pub(super) jobs: Arc<Jobs>,
-    pub(super) review: Arc<Review>,
-    pub(super) mailboxes: Arc<Mailboxes>,
-    pub(super) threads: Arc<Threads>,
-    pub(super) grade_outbox: Arc<Outbox>,
-    pub(super) http: SocketAddr,
-    pub(super) opening: Opening,
-    pub(super) verifying: Arc<Mutex<Option<api::Verifying>>>,
+    pub(crate) jobs: Arc<Jobs>,
+    pub(crate) review: Arc<Review>,
+    pub(crate) mailboxes: Arc<Mailboxes>,
+    pub(crate) threads: Arc<Threads>,
+    pub(crate) grade_outbox: Arc<Outbox>,
+    pub(crate) http: SocketAddr,
+    pub(crate) opening: Opening,
+    pub(crate) verifying: Arc<Mutex<Option<api::Verifying>>>,
 }
 
 impl Admin {
@@ -132,7 +132,7 @@ impl Admin {
             redaction: api::RedactionInfo { rules_version: RULES_VERSION },
             traffic: api::Traffic { bytes_in: counters.total.bytes_in, bytes_out: counters.total.bytes_out },
             network: self.peers.network_info(snapshot),
-            commit: api::version::Build::current().commit,
+            commit: api::Build::current().commit,
             wire_traffic: None,
             lessons_in_conflict: 0,
             undelivered_grades: api::UndeliveredCounts::default(),
@@ -173,7 +173,7 @@ impl Admin {
         // The other series are needed most when the disk fails.
         let review = self.review_sample(&banks).unwrap_or_else(|error| {
             tracing::warn!(%error, "cannot count the lessons that need review");
-            metrics::ReviewSample { banks: Vec::new(), is_partial: true }
+            ReviewSample { banks: Vec::new(), is_partial: true }
         });
         // Labels are limited, and alerts need the banks in trouble.
         banks.sort_by_key(|bank| (bank.problem.is_none(), bank.shard.is_none(), bank.known_peers == 0));
@@ -209,7 +209,7 @@ impl Admin {
         })
     }
 
-    pub fn metrics(&self) -> ApiResult<String> {
+    pub(crate) fn metrics(&self) -> ApiResult<String> {
         let snapshot = &self.snapshot()?;
         self.metrics.health.set(self.health_sample(snapshot)?);
         let mut peers = BTreeMap::from([("connected", 0), ("standby", 0), ("away", 0), ("barred", 0)]);
@@ -250,12 +250,12 @@ impl Admin {
             banks.push(("(others)".to_owned(), others.0, others.1));
         }
         let wire = self.network.wire_count();
-        self.metrics.set_wire_bytes(metrics::Direction::In, wire.bytes_in);
-        self.metrics.set_wire_bytes(metrics::Direction::Out, wire.bytes_out);
+        self.metrics.set_wire_bytes(Direction::In, wire.bytes_in);
+        self.metrics.set_wire_bytes(Direction::Out, wire.bytes_out);
         let total = self.network.counters().total;
         let limits = self.network.limit_hits();
         let (traffic, induction) = ((total.bytes_in, total.bytes_out), self.induction.meter());
-        let state = metrics::MetricsState { peers, routes, banks, limits, traffic, induction };
+        let state = MetricsState { peers, routes, banks, limits, traffic, induction };
         self.metrics.encode(state).map_err(|_| ApiError::failed("cannot encode the metrics"))
     }
 }

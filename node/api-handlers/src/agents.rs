@@ -2,35 +2,34 @@
 
 use std::collections::HashSet;
 
+use folklore_api::ApiResult;
+use folklore_event_handlers::NextConversation;
+use folklore_ingest::Ingest;
 use folklore_protocol::{BankId, Lesson};
+use folklore_recall::{
+    AgentSetup, KnownSetup,
+    kind_of_work::{added_tags, has_name, work_tags},
+};
+use folklore_scope::{
+    PLACED_TAG, USUAL_HOST_TAG,
+    environment::{self, environment_of, names_project},
+};
 use folklore_store::{
     example::agent::{are_same_name, may_be_same},
     lesson_class::LessonMark,
 };
-
-use crate::{
-    api::ApiResult,
-    conversations::NextConversation,
-    environment::{self, environment_of, names_project},
-    learning::ingest::Ingest,
-    recall::{
-        agent_setups::{AgentSetup, KnownSetup},
-        kind_of_work::{added_tags, has_name, work_tags},
-    },
-    scope::{PLACED_TAG, USUAL_HOST_TAG},
-    workspace::project,
-};
+use folklore_workspace::project;
 
 /// The newest parts of a project's playbooks that are read to find its agents.
 const MAX_PARTS: usize = 2_000;
 
-pub(super) struct Agent {
+pub(crate) struct Agent {
     /// Empty if its runs neither name nor describe it.
     pub name: String,
     pub next: NextConversation,
 }
 
-pub(super) struct ProjectAgents<'a> {
+pub(crate) struct ProjectAgents<'a> {
     ingest: &'a Ingest,
     /// It may name an environment.
     project: &'a str,

@@ -5,12 +5,12 @@ use folklore_protocol::{
     canonical::{Lines, normalise},
 };
 
-pub(super) fn agents_md_line(lesson: &LessonDraft) -> String {
+pub(crate) fn agents_md_line(lesson: &LessonDraft) -> String {
     list_item(&advice(lesson))
 }
 
 /// The content, with its condition unless it states one itself, and its exception.
-pub(super) fn advice(lesson: &LessonDraft) -> String {
+pub(crate) fn advice(lesson: &LessonDraft) -> String {
     let LessonDraft { applies_when, content, not_when, .. } = lesson;
     let has_condition = ["If ", "When "].iter().any(|start| content.starts_with(start))
         || content.contains(applies_when.as_str())

@@ -2,11 +2,19 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use folklore_api::{self as api, ApiError, ApiResult};
+use folklore_banks::{
+    Banks, BlockingPool, RemoteAttempt, RemoteRuns, RemoteTask, RemoteTasks, archive::stored_forms, deadline_ms,
+};
+use folklore_model_jobs::{Induction, prompt};
 use folklore_models::chat::Prompt;
+use folklore_privacy::{redact_run, redacted};
 use folklore_protocol::{
     BankId, Claim, LessonKind, Outcome, RunDigest,
     canonical::{Lines, normalise},
 };
+use folklore_run_log::Episodes;
+use folklore_scope::environment::{self, environment_of};
 use folklore_store::{
     catalogue::QueryOptions,
     learn::task,
@@ -14,30 +22,13 @@ use folklore_store::{
     run::{Run, Step, digest_hex},
     storage::runs::log::{Lease, RunError},
 };
+use folklore_workspace::project;
 
 use super::{
     recall::Recall,
     runs::{open_runs_of_task, to_run},
 };
-use crate::{
-    api::{self, ApiError, ApiResult},
-    banks::{
-        archive::stored_forms,
-        blocking::BlockingPool,
-        peer_query::deadline_ms,
-        remote_runs::{RemoteAttempt, RemoteRuns, RemoteTask, RemoteTasks},
-        service::Banks,
-    },
-    environment::{self, environment_of},
-    learning::{
-        episodes::Episodes,
-        induction::prompt,
-        run_finder::{RunFinder, TaskMatches, is_id},
-        worker::Induction,
-    },
-    privacy::sanitize::{redact_run, redacted},
-    workspace::project,
-};
+use crate::run_finder::{RunFinder, TaskMatches, is_id};
 
 /// Wordings of one task that are searched for lessons.
 const MAX_WORDINGS: usize = 4;
@@ -47,14 +38,14 @@ const NEAR_LESSONS: usize = 64;
 const READ_CLAIMS: usize = 64;
 const MAX_REFINE_LESSONS: usize = 5;
 
-pub(crate) struct Attempts {
-    pub(super) banks: Arc<Banks>,
-    pub(super) finder: Arc<RunFinder>,
-    pub(super) remote: Arc<RemoteRuns>,
-    pub(super) recall: Arc<Recall>,
-    pub(super) pool: BlockingPool,
-    pub(super) induction: Arc<Induction>,
-    pub(super) episodes: Episodes,
+pub struct Attempts {
+    pub(crate) banks: Arc<Banks>,
+    pub(crate) finder: Arc<RunFinder>,
+    pub(crate) remote: Arc<RemoteRuns>,
+    pub(crate) recall: Arc<Recall>,
+    pub(crate) pool: BlockingPool,
+    pub(crate) induction: Arc<Induction>,
+    pub(crate) episodes: Episodes,
 }
 
 impl Attempts {

@@ -2,13 +2,16 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use folklore_api::ApiResult;
+use folklore_ingest::WaitingBanks;
+use folklore_pacing::{Pacer, timing};
 use folklore_protocol::BankId;
+use folklore_recall::Backlog;
 use folklore_store::storage::bank::BankInfo;
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 use super::{Memory, Services};
-use crate::{activity::Pacer, api::ApiResult, learning::ingest::WaitingBanks, recall::backlogs::Backlog, timing};
 
 /// Every record is replicated forever, so the changes of one interval share one.
 const ROUND_INTERVAL: Duration = Duration::from_secs(3);
@@ -23,13 +26,13 @@ struct Publisher {
 
 impl Memory {
     /// Runs until `stop` is cancelled.
-    pub(crate) async fn publish_backlogs(self, stop: CancellationToken) {
+    pub async fn publish_backlogs(self, stop: CancellationToken) {
         let publisher = Arc::new(Mutex::new(Publisher::default()));
         let mut pacer = Pacer::new(timing::interval(ROUND_INTERVAL));
         let mut was_failing = false;
         while stop.run_until_cancelled(pacer.next_round(IDLE_INTERVAL)).await.is_some() {
             let shared = publisher.clone();
-            let result = self.0.pool.run(&self.0, move |services| shared.lock().round(services)).await;
+            let result = self.blocking(move |services| shared.lock().round(services)).await;
             if !was_failing && let Err(error) = &result {
                 tracing::warn!(%error, "cannot tell other sites yet how many lessons need review here");
             }

@@ -4,38 +4,38 @@
 
 use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
 
+use folklore_api::{self as api, ApiError, ApiResult};
+use folklore_banks::Banks;
+use folklore_event_handlers::{Conversations, NextConversation};
+use folklore_events::Origin;
+use folklore_formats::brief;
+use folklore_ingest::Teacher;
+use folklore_privacy::redacted;
 use folklore_protocol::{BankId, LessonId, State};
+use folklore_recall::{Approvals, Audience, BUDGET, Decision, Pin, compact};
+use folklore_scope::Place;
+use folklore_sharing::Mailboxes;
 use folklore_store::{example::agent::are_same_name, lesson_class::Classified, storage::bank::BankInfo};
+use folklore_workspace::project;
 
 use super::{
     agents::{Agent, ProjectAgents},
     curation::Curation,
     lessons::{Lessons, place_label::place_label},
 };
-use crate::{
-    api::{self, ApiError, ApiResult},
-    banks::service::Banks,
-    conversations::{Conversations, NextConversation, Origin},
-    learning::teaching::Teacher,
-    privacy::sanitize::{brief, redacted},
-    recall::{Approvals, Audience, BUDGET, Pin, compact, decisions::Decision},
-    scope::Place,
-    sharing::mailbox::Mailboxes,
-    workspace::project,
-};
 
 /// The size of a project's pinned lessons in characters. The rest of a block is left for the task's match.
 const PINNED_CHARS: usize = BUDGET / 2;
 
-pub(crate) struct Briefings {
-    pub(super) banks: Arc<Banks>,
-    pub(super) teacher: Teacher,
-    pub(super) approvals: Approvals,
-    pub(super) mailboxes: Arc<Mailboxes>,
-    pub(super) curation: Curation,
+pub struct Briefings {
+    pub(crate) banks: Arc<Banks>,
+    pub(crate) teacher: Teacher,
+    pub(crate) approvals: Approvals,
+    pub(crate) mailboxes: Arc<Mailboxes>,
+    pub(crate) curation: Curation,
 }
 
-pub(super) fn main_tag(origin: &Origin) -> String {
+pub(crate) fn main_tag(origin: &Origin) -> String {
     project::tags(&origin.project, &[]).swap_remove(0)
 }
 
@@ -102,7 +102,11 @@ impl Briefings {
     }
 
     /// The bank whose members a project's hooks trust. Without a project, the default bank is assumed.
-    pub fn trusted_bank(&self, conversations: &Conversations, project: Option<&str>) -> ApiResult<Option<BankId>> {
+    pub(crate) fn trusted_bank(
+        &self,
+        conversations: &Conversations,
+        project: Option<&str>,
+    ) -> ApiResult<Option<BankId>> {
         let Some(name) = project.filter(|name| !name.trim().is_empty()) else {
             return Ok(self.banks.default_bank().ok());
         };

@@ -4,13 +4,29 @@ mod examples;
 
 use std::{collections::BTreeMap, sync::Arc, time::Instant};
 
+use folklore_api::{self as api, ApiError, ApiResult, ContextRequest, ContextResponse};
+use folklore_banks::{Banks, local_bank};
 use folklore_fixes::{
     Analysis, ToolKind, is_refused_call,
     step::{StepKind, StepStatus},
     tags::Tags,
 };
-use folklore_formats::usage::call_id;
+use folklore_formats::{brief, usage::call_id};
+use folklore_ingest::{Ingest, Teacher};
+use folklore_privacy::{RunKind, is_local_work};
 use folklore_protocol::LessonId;
+use folklore_recall::{self as recall, Audience, Deliveries, Seen, TrialRun, compact};
+use folklore_run_lifecycle::{
+    AdviceSearch, Advisor, BriefingAdvice, CHARS_PER_TOKEN, FinishedCall, Occasion, is_own_part,
+};
+use folklore_run_log::{LessonInReply, LiveRun, LiveRuns};
+use folklore_scope::{
+    Environment,
+    environment::{self, names_project},
+    personal,
+};
+use folklore_sharing::Mailboxes;
+use folklore_stats::Metrics;
 use folklore_store::{
     lesson_class::LessonMark,
     sameness::identity,
@@ -19,28 +35,9 @@ use folklore_store::{
         runs::log::{Lease, RunInfo},
     },
 };
+use folklore_workspace::{project, touched};
 
 use super::runs::upcoming_key;
-use crate::{
-    advisor::{AdviceSearch, Advisor, BriefingAdvice, CHARS_PER_TOKEN, FinishedCall, Occasion, is_own_part},
-    api::{self, ApiError, ApiResult, ContextRequest, ContextResponse},
-    banks::{engine::local_bank, service::Banks},
-    environment::{self, Environment, names_project},
-    learning::{
-        ingest::Ingest,
-        live_run::{LessonInReply, LiveRun, LiveRuns},
-        teaching::Teacher,
-    },
-    privacy::{
-        personal,
-        run_policy::RunKind,
-        sanitize::{brief, is_local_work},
-    },
-    recall::{self, Audience, Seen, compact, deliveries::Deliveries, results::TrialRun},
-    sharing::mailbox::Mailboxes,
-    stats::metrics::Metrics,
-    workspace::{project, touched},
-};
 
 const MAX_EXCLUDED: usize = 4_096;
 
@@ -55,14 +52,14 @@ struct Subject<'a> {
     excluded: &'a [LessonId],
 }
 
-pub(crate) struct Contexts {
-    pub(super) ingest: Ingest,
-    pub(super) teacher: Teacher,
-    pub(super) banks: Arc<Banks>,
-    pub(super) deliveries: Arc<Deliveries>,
-    pub(super) live_runs: Arc<LiveRuns>,
-    pub(super) mailboxes: Arc<Mailboxes>,
-    pub(super) metrics: Arc<Metrics>,
+pub struct Contexts {
+    pub(crate) ingest: Ingest,
+    pub(crate) teacher: Teacher,
+    pub(crate) banks: Arc<Banks>,
+    pub(crate) deliveries: Arc<Deliveries>,
+    pub(crate) live_runs: Arc<LiveRuns>,
+    pub(crate) mailboxes: Arc<Mailboxes>,
+    pub(crate) metrics: Arc<Metrics>,
 }
 
 impl Contexts {
@@ -277,7 +274,7 @@ impl Contexts {
         Ok(Audience {
             packages: if is_for_any_package { None } else { Some(&request.uses) },
             is_fleet: (is_opening || !request.explicit) && is_fleet,
-            nearest: request.k.unwrap_or(recall::NEAREST_LESSONS),
+            nearest: request.k.unwrap_or(folklore_store::nearest::NEAREST_LESSONS),
             work,
             // A fleet's agents serve others than the node's user.
             gets_personal: !is_fleet && self.gets_personal(&bank, is_for_run)?,

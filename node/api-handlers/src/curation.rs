@@ -2,26 +2,20 @@
 
 use std::sync::Arc;
 
+use folklore_api::{ApiError, ApiResult, BankLabel, short_id};
+use folklore_banks::Banks;
+use folklore_ingest::Ingest;
 use folklore_protocol::{BankId, Basis, Claim, Lesson, LessonId};
+use folklore_recall::{
+    Approval, Approvals, ApproveRequest, Danger, Decision, Harm, HeldLesson, Leftover, has_decisions, shown_text,
+};
 use folklore_store::storage::bank::BankInfo;
 
-use crate::{
-    api::{ApiError, ApiResult, BankLabel, short_id},
-    banks::service::Banks,
-    learning::ingest::Ingest,
-    recall::{
-        Approval, Approvals, ApproveRequest, Danger, Harm, HeldLesson,
-        decisions::{Decision, has_decisions},
-        leftovers::Leftover,
-        shown_text,
-    },
-};
-
 #[derive(Clone)]
-pub(crate) struct Curation {
-    pub(super) banks: Arc<Banks>,
-    pub(super) ingest: Ingest,
-    pub(super) approvals: Approvals,
+pub struct Curation {
+    pub(crate) banks: Arc<Banks>,
+    pub(crate) ingest: Ingest,
+    pub(crate) approvals: Approvals,
 }
 
 impl Curation {
@@ -165,7 +159,7 @@ impl Curation {
     }
 
     /// The banks for whose members this node may decide.
-    pub(super) fn curated_banks(&self) -> Vec<BankInfo> {
+    pub(crate) fn curated_banks(&self) -> Vec<BankInfo> {
         let Banks { me, catalogue, .. } = &*self.banks;
         let mut banks = self.banks.all();
         banks.retain(|bank| {
@@ -177,7 +171,7 @@ impl Curation {
         banks
     }
 
-    pub(super) fn write(&self, bank: &BankId, decisions: &[Decision]) -> ApiResult<()> {
+    pub(crate) fn write(&self, bank: &BankId, decisions: &[Decision]) -> ApiResult<()> {
         Ok(self.ingest.claim(bank, decisions.iter().map(Decision::to_claim).collect())?)
     }
 }

@@ -4,23 +4,21 @@ pub(crate) mod wording;
 
 use std::{cmp::Reverse, collections::BTreeSet};
 
+use folklore_api::{self as api, ApiError, ApiResult, Cure, CureRequest, Cures, ErrorExample, OtherBanks};
+use folklore_banks::is_within;
+use folklore_event_handlers::Conversations;
 use folklore_fixes::{
     Analysis, causes_in,
     lesson_text::FixCondition,
     tags::{ERROR_PREFIX, PROJECT_PREFIX, RECOVERY},
 };
 use folklore_protocol::{BankId, LessonId};
+use folklore_recall::{Audience, Candidate, Eligibility, Selector};
+use folklore_stats::{CountedError, ErrorSource};
+use folklore_workspace::project;
 
 use self::wording::write_cure;
 use super::{Services, stats::shown_banks};
-use crate::{
-    api::{self, ApiError, ApiResult, Cure, CureRequest, Cures, ErrorExample, OtherBanks},
-    banks::shards::is_within,
-    conversations::Conversations,
-    recall::{Audience, Candidate, Eligibility, Selector},
-    stats::errors::{CountedError, ErrorSource},
-    workspace::project,
-};
 
 const MAX_CURES: usize = 10;
 /// The project's most frequent errors whose lessons are looked up.

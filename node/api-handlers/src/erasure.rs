@@ -9,21 +9,30 @@ mod phrase;
 mod plan;
 mod queues;
 mod repeats;
-mod restored;
+pub(crate) mod restored;
 mod returned;
 mod rules;
 mod search;
 
 use std::collections::BTreeSet;
 
+use folklore_api::{
+    ApiError, ApiResult, DropRunRequest, DropRunResponse, DroppedRun, ErasureReport, ErasureRequest, ErrorCode,
+    TextHolder,
+};
+use folklore_event_handlers::Conversations;
+use folklore_formats::brief;
+use folklore_precedents::pooled;
+use folklore_privacy::{RunKind, redacted};
 use folklore_protocol::LessonId;
+use folklore_run_log::id_at;
+use folklore_sharing::{ErasedLessons, Erasure, ErasureLog, replaced};
 use folklore_store::{
     lesson_class::{CaseKind, Classified, LessonClass},
     run::digest_hex,
     storage::runs::log::Lease,
 };
 
-pub(crate) use self::restored::repeat_erasures;
 use self::{
     phrase::Phrase,
     plan::Plan,
@@ -31,23 +40,6 @@ use self::{
     search::Found,
 };
 use super::Services;
-use crate::{
-    api::{
-        ApiError, ApiResult, DropRunRequest, DropRunResponse, DroppedRun, ErasureReport, ErasureRequest, ErrorCode,
-        TextHolder,
-    },
-    conversations::Conversations,
-    learning::run_log,
-    precedents::pooled,
-    privacy::{
-        run_policy::RunKind,
-        sanitize::{brief, redacted},
-    },
-    sharing::transfer::{
-        erasures::{ErasedLessons, Erasure, ErasureLog},
-        replaced,
-    },
-};
 
 /// Words that select more runs, conversations, examples and lessons need a confirmation.
 const MAX_UNCONFIRMED: usize = 50;
@@ -55,7 +47,7 @@ const MASKED: &str = "the words have a value that is masked before it is stored,
     give other words of the message, or the run's name; '--words REDACTED --dry-run' lists the texts with masked values";
 
 /// Safe to repeat. Words and lessons are erased from all banks at once, so they need `may_manage_node`.
-pub(crate) fn erase(
+pub fn erase(
     services: &Services,
     conversations: &Conversations,
     request: &ErasureRequest,
@@ -104,7 +96,7 @@ pub(crate) fn erase(
 }
 
 /// Drops the copy of a peer's run. Also erases the finished runs and conversations of a name, if `may_erase` allows.
-pub(crate) fn drop_run(
+pub fn drop_run(
     services: &Services,
     conversations: &Conversations,
     request: &DropRunRequest,
@@ -277,7 +269,7 @@ fn describe(services: &Services, found: &Found) -> ApiResult<Vec<TextHolder>> {
             });
         }
     }
-    let is_selected = |path| run_log::id_at(path).is_some_and(|id| found.runs.conversations.contains_key(id));
+    let is_selected = |path| id_at(path).is_some_and(|id| found.runs.conversations.contains_key(id));
     for path in found.files.iter().filter(|path| !is_selected(path)) {
         holders.push(holder(files::kind(path), path.display().to_string(), ""));
     }

@@ -1,21 +1,15 @@
 //! Leaves the ids of erased runs with the fleet, which returns them if this site loses its disk.
 
+use folklore_api::ApiResult;
+use folklore_banks::{Banks, ErasedId, ErasedRuns};
+use folklore_ingest::{Ingest, SourceId};
 use folklore_protocol::canonical;
-
-use crate::{
-    api::ApiResult,
-    banks::{
-        erased_runs::{ErasedId, ErasedRuns},
-        service::Banks,
-    },
-    learning::ingest::{Ingest, SourceId},
-    sharing::{mailbox::Mailboxes, transfer::erasures::Erasure},
-};
+use folklore_sharing::{Erasure, Mailboxes};
 
 const DONE_SETTING: &str = "erased-runs:";
 
 /// Returns a warning if it fails, because erasure must work on a full disk.
-pub(super) fn leave_with_fleet(
+pub(crate) fn leave_with_fleet(
     ingest: &Ingest,
     banks: &Banks,
     mailboxes: &Mailboxes,
@@ -51,6 +45,6 @@ fn ids_of(erasure: &Erasure) -> Vec<ErasedId> {
 }
 
 /// The setting that marks one record's erasure as done. A backup from before the erasure lacks it.
-pub(super) fn done_mark(erased: &ErasedRuns) -> (String, Vec<u8>) {
+pub(crate) fn done_mark(erased: &ErasedRuns) -> (String, Vec<u8>) {
     (format!("{DONE_SETTING}{:.32}", blake3::hash(&canonical::encode(erased)).to_hex().as_str()), vec![1])
 }

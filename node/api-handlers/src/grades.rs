@@ -21,26 +21,22 @@ mod whole_run;
 
 use std::sync::Arc;
 
+use folklore_api::{ApiError, ApiResult, EndResponse, Grade, GradeRequest, Graded, InBank, NODE_REFUSED, NoLesson};
+use folklore_banks::{GradeReceiver, RunQuery, View};
+use folklore_event_handlers::Conversations;
 use folklore_protocol::BankId;
+use folklore_run_log::Verdicts;
 use folklore_store::storage::runs::log::{Lease, RunError};
 use serde::{Deserialize, Serialize};
 use tokio_util::sync::CancellationToken;
 
 pub(crate) use self::outbox::Outbox;
-pub(super) use self::{
+pub(crate) use self::{
     evaluations::{EVALUATIONS_DIR, EvaluationQueue},
     outbox::OUTBOX_DIR,
 };
 use self::{receiving::Receiver, sending::Undelivered, whole_run::Settled};
 use super::{Memory, run_names::Asker};
-use crate::{
-    api::{ApiError, ApiResult, EndResponse, Grade, GradeRequest, Graded, InBank, NODE_REFUSED, NoLesson},
-    banks::{
-        grade_questions::{GradeReceiver, RunQuery},
-        visibility::View,
-    },
-    conversations::{Conversations, Verdicts},
-};
 
 /// A grade on its way to its run.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -61,7 +57,7 @@ impl From<Grade> for Submission {
 }
 
 #[derive(Clone)]
-pub(crate) struct Grades {
+pub struct Grades {
     /// As the caller sees it.
     pub memory: Memory,
     pub conversations: Arc<Conversations>,

@@ -8,42 +8,37 @@ mod precedents;
 mod precedents_check;
 mod recent;
 mod routine_steps;
-mod search;
+pub(crate) mod search;
 mod sources;
 mod supporters;
 
 use std::{cmp::Reverse, collections::HashMap, sync::Arc};
 
+use folklore_api::{self as api, ApiResult, ErrorCode};
+use folklore_banks::{Banks, RunQuery};
+use folklore_event_handlers::Conversations;
+use folklore_ingest::Teacher;
 use folklore_protocol::RunDigest;
+use folklore_run_log::Episodes;
+use folklore_writer::LessonWriter;
 
-pub(super) use self::dropping::Selection;
-pub(crate) use self::search::{Readable, RunSearches};
+pub(crate) use self::{dropping::Selection, search::RunSearches};
 use super::{
     jobs::Jobs,
     run_names::{self, Asker, NamedRuns},
     runs::{Runs, current_outcome},
 };
-use crate::{
-    api::{self, ApiResult, ErrorCode},
-    banks::{grade_questions::RunQuery, service::Banks},
-    conversations::Conversations,
-    learning::{
-        episodes::Episodes,
-        run_finder::{RunFinder, is_id},
-        teaching::Teacher,
-        writer::LessonWriter,
-    },
-};
+use crate::run_finder::{RunFinder, is_id};
 
-pub(crate) struct History {
-    pub(super) banks: Arc<Banks>,
-    pub(super) runs: Arc<Runs>,
-    pub(super) finder: Arc<RunFinder>,
-    pub(super) episodes: Episodes,
-    pub(super) teacher: Teacher,
-    pub(super) lesson_writer: LessonWriter,
-    pub(super) jobs: Arc<Jobs>,
-    pub(super) searches: Arc<RunSearches>,
+pub struct History {
+    pub(crate) banks: Arc<Banks>,
+    pub(crate) runs: Arc<Runs>,
+    pub(crate) finder: Arc<RunFinder>,
+    pub(crate) episodes: Episodes,
+    pub(crate) teacher: Teacher,
+    pub(crate) lesson_writer: LessonWriter,
+    pub(crate) jobs: Arc<Jobs>,
+    pub(crate) searches: Arc<RunSearches>,
 }
 
 impl History {

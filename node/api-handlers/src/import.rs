@@ -1,7 +1,7 @@
 //! The import service: finds and parses files, feeds their runs and lessons to ingest, and reports progress.
 
 mod agents;
-mod cases;
+pub(crate) mod cases;
 mod decided;
 mod edited;
 mod notes;
@@ -22,12 +22,19 @@ use std::{
     sync::Arc,
 };
 
-use folklore_formats::{FileError, Item, ReadOptions, RunDetails, outcomes::Outcomes};
+use folklore_api::{self as api, ApiError, ApiResult, ImportEvent, ImportedFile, NoteOrigin};
+use folklore_banks::short_bank_id;
+use folklore_config::induction::MIN_TOKENS;
+use folklore_formats::{FileError, ImportNotes, Item, ReadOptions, RunDetails, brief, outcomes::Outcomes};
+use folklore_ingest::{Bulk, ExtractorBackend, Ingest, IngestError, MAX_REPORTED, PipelineReport, Rejected};
+use folklore_model_jobs::{Amount, Induction, InductionPlan, OpenImport};
+use folklore_privacy::{Readers, Supplied, public, redacted};
 use folklore_protocol::{LessonDraft, canonical::shorten};
+use folklore_scope::{environment, personal};
+use folklore_sharing::Mailboxes;
 use folklore_store::run::{Run, one_line};
 use tokio::sync::mpsc;
 
-pub(crate) use self::cases::case_of_row;
 use self::{
     cases::ImportedCases,
     edited::{EditedLine, EditedLines},
@@ -38,23 +45,7 @@ use self::{
     tables::TableTarget,
 };
 use super::jobs::Jobs;
-use crate::{
-    api::{self, ApiError, ApiResult, ImportEvent, ImportNotes, ImportedFile, NoteOrigin},
-    banks::visibility::short_bank_id,
-    config::induction::MIN_TOKENS,
-    environment,
-    learning::{
-        induce::check_client,
-        ingest::{Bulk, ExtractorBackend, Ingest, IngestError, MAX_REPORTED, PipelineReport, Rejected},
-        worker::{Induction, InductionPlan, OpenImport, budget::Amount},
-    },
-    privacy::{
-        personal,
-        readers::{Readers, public},
-        sanitize::{Supplied, brief, redacted},
-    },
-    sharing::mailbox::Mailboxes,
-};
+use crate::induce::check_client;
 
 /// Bytes of a file between two progress events.
 const PROGRESS_BYTES: u64 = 1024 * 1024;
@@ -73,7 +64,7 @@ const UNGRADED_ANSWERS: &str = "some chats have no grade; if their answers are t
 
 /// Options that apply to every run of an import.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct ImportOptions {
+pub struct ImportOptions {
     /// No peer can list or fetch the runs. Their lessons are shared as usual.
     pub private: bool,
     /// Added to each run's tags.
@@ -103,11 +94,11 @@ impl ImportOptions {
     }
 }
 
-pub(crate) struct Importer {
-    pub(super) ingest: Ingest,
-    pub(super) induction: Arc<Induction>,
-    pub(super) jobs: Arc<Jobs>,
-    pub(super) mailboxes: Arc<Mailboxes>,
+pub struct Importer {
+    pub(crate) ingest: Ingest,
+    pub(crate) induction: Arc<Induction>,
+    pub(crate) jobs: Arc<Jobs>,
+    pub(crate) mailboxes: Arc<Mailboxes>,
 }
 
 impl Importer {
@@ -536,7 +527,7 @@ impl Reader<'_> {
             (Some(conversations), _) => conversations.add(&run),
             (None, _) if is_corrected => {
                 let reason = "only a model can read a correction: import again with --induce";
-                self.notes.add(api::NoteKind::PassedOver, reason, &brief(&redacted(&run.task_key)));
+                self.notes.add(folklore_formats::NoteKind::PassedOver, reason, &brief(&redacted(&run.task_key)));
             }
             (None, _) => {}
         }
@@ -562,7 +553,7 @@ impl Reader<'_> {
             [(self.has_unread_grades, UNREAD_GRADES), (self.has_ungraded_answers, UNGRADED_ANSWERS)]
         {
             if applies {
-                self.notes.add(api::NoteKind::Remark, remark, "");
+                self.notes.add(folklore_formats::NoteKind::Remark, remark, "");
             }
         }
     }
@@ -595,7 +586,11 @@ impl Reader<'_> {
         for (at, id) in self.unused_labels.iter().enumerate() {
             // A note names only its first few occurrences, and a table may have a million rows.
             let name = if at < NAMED_LABELS { brief(&redacted(id)) } else { String::new() };
-            self.notes.add(api::NoteKind::UnusedRow, "no imported run has the id, so the grade was not stored", &name);
+            self.notes.add(
+                folklore_formats::NoteKind::UnusedRow,
+                "no imported run has the id, so the grade was not stored",
+                &name,
+            );
         }
     }
 
@@ -650,7 +645,7 @@ impl Reader<'_> {
         for lesson in &report.lessons {
             if personal::words_from_prompt(lesson).is_some() && personal::names_bank(&lesson.tags) {
                 self.notes.add(
-                    api::NoteKind::Personal,
+                    folklore_formats::NoteKind::Personal,
                     RULES_KEPT_LOCAL,
                     &folklore_formats::file_name(Path::new(&file.path)),
                 );

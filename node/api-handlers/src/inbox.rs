@@ -2,27 +2,23 @@
 
 use std::{cmp::Reverse, sync::Arc};
 
+use folklore_api::{self as api, ApiError, ApiResult, OtherBanks, RunSummary, TimeMs};
+use folklore_banks::Banks;
+use folklore_event_handlers::Conversations;
 use folklore_fixes::{Analysis, corrections, step::Step};
+use folklore_ingest::Teacher;
+use folklore_privacy::redacted;
+use folklore_recall::Audience;
+use folklore_run_log::{Authored, Episode, EpisodeState, Episodes, unknown_episode};
+use folklore_scope::StatedScope;
+use folklore_workspace::project;
 
 use super::runs::to_detail;
-use crate::{
-    api::{self, ApiError, ApiResult, OtherBanks, RunSummary, TimeMs},
-    banks::service::Banks,
-    conversations::Conversations,
-    learning::{
-        episodes::{Authored, Episode, EpisodeState, Episodes, unknown_episode},
-        teaching::Teacher,
-    },
-    privacy::sanitize::redacted,
-    recall::Audience,
-    scope::StatedScope,
-    workspace::project,
-};
 
-pub(crate) struct Inbox {
-    pub(super) banks: Arc<Banks>,
-    pub(super) episodes: Episodes,
-    pub(super) teacher: Teacher,
+pub struct Inbox {
+    pub(crate) banks: Arc<Banks>,
+    pub(crate) episodes: Episodes,
+    pub(crate) teacher: Teacher,
 }
 
 impl Inbox {
@@ -88,7 +84,7 @@ fn is_learned_by_rules(episode: &Episode) -> bool {
 }
 
 /// The recorded runs and the hook conversations whose id is wanted, open or finished.
-pub(super) fn live_runs(
+pub(crate) fn live_runs(
     banks: &Banks,
     conversations: &Conversations,
     is_wanted: impl Fn(&str) -> bool,
@@ -100,11 +96,11 @@ pub(super) fn live_runs(
 }
 
 /// The run that an episode happened in. A hook conversation is named by its id, a recorded run by its name.
-pub(super) fn run_of<'a>(episode: &Episode, runs: &'a [RunSummary]) -> Option<&'a RunSummary> {
+pub(crate) fn run_of<'a>(episode: &Episode, runs: &'a [RunSummary]) -> Option<&'a RunSummary> {
     runs.iter().find(|run| run.id == episode.conversation || run.name == episode.conversation)
 }
 
-pub(super) fn to_view(teacher: &Teacher, episode: &Episode, runs: &[RunSummary]) -> api::EpisodeView {
+pub(crate) fn to_view(teacher: &Teacher, episode: &Episode, runs: &[RunSummary]) -> api::EpisodeView {
     let error = episode.error.as_ref();
     api::EpisodeView {
         id: episode.id.clone(),

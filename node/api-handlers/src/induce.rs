@@ -2,26 +2,25 @@
 
 use std::sync::Arc;
 
+use folklore_api::{self as api, ApiError, ApiResult, Ask};
+use folklore_banks::{BankRun, BlockingPool, View, archive};
+use folklore_config::induction::PROMPT_BYTES;
+use folklore_ingest::{ExtractorBackend, Ingest, PipelineReport, prompt_view};
+use folklore_model_jobs::{
+    Induction, InductionPlan, answer, check,
+    induction::{AGENT, EXTRACTIVE},
+    objection, trace,
+};
+use folklore_privacy::Redactions;
 use folklore_protocol::{
     MAX_NAME_BYTES, Outcome,
     canonical::{Lines, shorten},
 };
 use folklore_store::run::{Run, RunStatus};
 
-use super::{
-    induction::{AGENT, EXTRACTIVE, answer, check, trace},
-    ingest::{ExtractorBackend, Ingest, PipelineReport, prompt_view},
-    run_finder::{RunFinder, is_id},
-};
-use crate::{
-    api::{self, ApiError, ApiResult, Ask},
-    banks::{archive, blocking::BlockingPool, remote_runs::BankRun, visibility::View},
-    config::induction::PROMPT_BYTES,
-    learning::worker::{Induction, InductionPlan, objection},
-    privacy::sanitize::Redactions,
-};
+use crate::run_finder::{RunFinder, is_id};
 
-pub(crate) struct Inducer {
+pub struct Inducer {
     pub(crate) ingest: Ingest,
     pub(crate) induction: Arc<Induction>,
     pub(crate) finder: Arc<RunFinder>,

@@ -5,40 +5,34 @@ mod revisions;
 
 use std::{collections::HashMap, sync::Arc};
 
+use folklore_api::{self as api, ApiError, ApiResult, MIN_ID_PREFIX};
+use folklore_banks::{Banks, BlockingPool, RemoteRuns};
+use folklore_formats::brief;
+use folklore_ingest::{ExtractorBackend, Ingest, Teacher};
+use folklore_model_jobs::{Induction, InductionPlan, JobMaterial, Work};
+use folklore_run_log::Episodes;
 use folklore_store::{
     run::digest_hex,
     storage::jobs::{Job, JobId},
 };
-
-use crate::{
-    api::{self, ApiError, ApiResult, MIN_ID_PREFIX},
-    banks::{blocking::BlockingPool, remote_runs::RemoteRuns, service::Banks},
-    learning::{
-        episodes::Episodes,
-        ingest::{ExtractorBackend, Ingest},
-        teaching::Teacher,
-        worker::{Induction, InductionPlan, JobMaterial, Work},
-        writer::LessonWriter,
-    },
-    privacy::sanitize::brief,
-};
+use folklore_writer::LessonWriter;
 
 /// Describing a job reads its input, which may be a whole run.
 const MAX_DESCRIBED_JOBS: usize = 100;
 
-pub(crate) struct Jobs {
-    pub(super) ingest: Ingest,
-    pub(super) induction: Arc<Induction>,
-    pub(super) episodes: Episodes,
-    pub(super) teacher: Teacher,
-    pub(super) lesson_writer: LessonWriter,
-    pub(super) banks: Arc<Banks>,
-    pub(super) remote: Arc<RemoteRuns>,
-    pub(super) pool: BlockingPool,
+pub struct Jobs {
+    pub(crate) ingest: Ingest,
+    pub(crate) induction: Arc<Induction>,
+    pub(crate) episodes: Episodes,
+    pub(crate) teacher: Teacher,
+    pub(crate) lesson_writer: LessonWriter,
+    pub(crate) banks: Arc<Banks>,
+    pub(crate) remote: Arc<RemoteRuns>,
+    pub(crate) pool: BlockingPool,
 }
 
 impl Jobs {
-    pub fn list(&self) -> api::JobsResponse {
+    pub(crate) fn list(&self) -> api::JobsResponse {
         let progress = self.induction.progress();
         let held = self.induction.held_imports();
         let only = self.banks.view.bank;
@@ -86,7 +80,7 @@ impl Jobs {
         (count > 0).then_some(count as u64)
     }
 
-    pub fn model_load(&self) -> api::ModelLoad {
+    pub(crate) fn model_load(&self) -> api::ModelLoad {
         let induction = &self.induction;
         api::ModelLoad {
             dropped_jobs: induction.dropped_jobs(),
@@ -101,14 +95,14 @@ impl Jobs {
     }
 
     /// When the oldest job was queued that waits for a model, and not for a person.
-    pub fn oldest_waiting(&self) -> Option<api::TimeMs> {
+    pub(crate) fn oldest_waiting(&self) -> Option<api::TimeMs> {
         let held = self.induction.held_imports();
         let jobs = self.induction.jobs.list();
         let waiting = jobs.iter().filter(|(job, _)| !job.has_failed() && !is_held(job, &held));
         waiting.map(|(job, _)| job.queued_ms).min().map(api::TimeMs)
     }
 
-    pub fn induction_info(&self) -> Option<api::InductionInfo> {
+    pub(crate) fn induction_info(&self) -> Option<api::InductionInfo> {
         let induction = &self.induction;
         let progress = induction.progress();
         let service = InductionPlan::of(&induction.configured).ok().map(|plan| plan.target.describe());

@@ -4,11 +4,11 @@ mod changes;
 mod copies;
 mod erasure;
 mod feedback;
-pub(super) mod folder;
+pub(crate) mod folder;
 mod handbook;
 mod listing;
 mod peer_lessons;
-pub(super) mod place_label;
+pub(crate) mod place_label;
 mod places;
 mod playbook_changes;
 mod playbooks;
@@ -28,53 +28,44 @@ use std::{
     sync::Arc,
 };
 
+use folklore_api::{self as api, ApiError, ApiResult, ForBank, InBank, MIN_ID_PREFIX};
+use folklore_banks::{Banks, to_author, to_claim, to_standing, to_summary, to_view};
+use folklore_config::{Eraser, files};
+use folklore_events::parse_digest;
 use folklore_fixes::tags::Tags;
+use folklore_ingest::{Ingest, Teacher};
+use folklore_privacy::{Redactions, redacted};
 use folklore_protocol::{
     BankId, Claim, LessonDraft, LessonId, LessonKind, MAX_REASON_BYTES, RunDigest, canonical::Lines,
 };
+use folklore_recall::{Review, authorship, evidence_in};
+use folklore_run_log::Episodes;
+use folklore_sharing::{Erasure, ErasureLog, Mailboxes, replaced};
 use folklore_store::{
     catalogue::{FindError, Listed, QueryOptions},
     storage::bank::BankInfo,
 };
+use folklore_workspace::project;
+use folklore_writer::LessonWriter;
 
-pub(super) use self::timeline::TimelineCache;
+pub(crate) use self::timeline::TimelineCache;
 use self::trail::RunLookup;
-use crate::{
-    api::{self, ApiError, ApiResult, ForBank, InBank, MIN_ID_PREFIX},
-    banks::{
-        service::Banks,
-        views::{to_author, to_claim, to_standing, to_summary, to_view},
-    },
-    config::home::files::{self, Eraser},
-    conversations::run_names::parse_digest,
-    learning::{episodes::Episodes, ingest::Ingest, teaching::Teacher, writer::LessonWriter},
-    privacy::sanitize::{Redactions, redacted},
-    recall::{authorship, review::Review, rules::evidence_in},
-    sharing::{
-        mailbox::Mailboxes,
-        transfer::{
-            erasures::{Erasure, ErasureLog},
-            replaced,
-        },
-    },
-    workspace::project,
-};
 
 /// Claims that are searched for an earlier rating.
 const RECENT_CLAIMS: usize = 64;
 
-type NewStanding = InBank<api::StandingResponse>;
+pub type NewStanding = InBank<api::StandingResponse>;
 
 #[derive(Clone)]
-pub(crate) struct Lessons {
-    pub(super) ingest: Ingest,
-    pub(super) banks: Arc<Banks>,
-    pub(super) episodes: Episodes,
-    pub(super) teacher: Teacher,
-    pub(super) lesson_writer: LessonWriter,
-    pub(super) review: Arc<Review>,
-    pub(super) mailboxes: Arc<Mailboxes>,
-    pub(super) timelines: Arc<TimelineCache>,
+pub struct Lessons {
+    pub(crate) ingest: Ingest,
+    pub(crate) banks: Arc<Banks>,
+    pub(crate) episodes: Episodes,
+    pub(crate) teacher: Teacher,
+    pub(crate) lesson_writer: LessonWriter,
+    pub(crate) review: Arc<Review>,
+    pub(crate) mailboxes: Arc<Mailboxes>,
+    pub(crate) timelines: Arc<TimelineCache>,
 }
 
 impl Lessons {
@@ -278,7 +269,7 @@ impl Lessons {
     }
 
     /// Forgets those of the lessons that a restore has brought back.
-    pub(super) fn forget_again(&self, ids: &BTreeSet<LessonId>) -> ApiResult<()> {
+    pub(crate) fn forget_again(&self, ids: &BTreeSet<LessonId>) -> ApiResult<()> {
         let back = Vec::from_iter(ids.iter().copied().filter(|id| !self.banks.store.is_forgotten(id)));
         if !back.is_empty() {
             self.erase_traces(&back, &back)?;
@@ -353,7 +344,7 @@ impl Lessons {
         let members = keys.iter().filter_map(|key| Some(to_author(&roster, &key.parse().ok()?, &self.banks.me)));
         let members = members.collect();
         let held = match self.banks.catalogue.lesson(&id)? {
-            Some(lesson) if shown.standing.state != api::LessonState::Withdrawn => self.held(&lesson),
+            Some(lesson) if shown.standing.state != folklore_protocol::State::Withdrawn => self.held(&lesson),
             _ => None,
         };
         let anchors = self.anchors_by_project(&id, &bank)?;
@@ -387,7 +378,7 @@ impl Lessons {
             && let Some((.., standing)) = catalogue.standing(id, Some(&bank.id))
         {
             for project in lesson.tags.projects() {
-                let names = crate::recall::shown_anchors(&lesson, &standing, std::slice::from_ref(project));
+                let names = folklore_recall::shown_anchors(&lesson, &standing, std::slice::from_ref(project));
                 if !names.is_empty() {
                     anchors.insert(project.clone(), names);
                 }

@@ -4,66 +4,20 @@
 //! with those of the other parts, and [`Memory`] holds them all. A call succeeds only once its effect is durable, and
 //! disk access runs on blocking threads.
 
-mod admin;
-mod agents;
-mod agents_md;
-mod attempts;
-mod backlog;
-mod briefings;
-mod context;
-mod curation;
-pub(crate) mod cure;
-pub(crate) mod erasure;
-mod erasure_notice;
-mod grades;
-mod history;
-mod import;
-mod inbox;
-mod jobs;
-mod lessons;
-mod mistakes;
-pub(crate) mod questions;
-mod recall;
-mod relearning;
-pub(crate) mod restoration;
-pub(crate) mod retention;
-mod rule_upkeep;
-mod run_erasure;
-mod run_names;
-mod runs;
-mod scripts;
-mod services;
-mod stats;
-mod threads;
-mod tidy;
-mod waiting;
-
 use std::{sync::Arc, time::Duration};
 
+use folklore_api::{self as api, ApiError, ApiResult, Ticket};
+use folklore_banks::{Banks, View};
+use folklore_config::Home;
+use folklore_event_handlers::Conversations;
+use folklore_ingest::Ingest;
+use folklore_model_jobs::{Induction, run};
+use folklore_sharing::Joining;
 use folklore_store::storage::bank::BankInfo;
+use folklore_writer::Loader;
 use tokio_util::sync::CancellationToken;
 
-use self::services::Shared;
-pub use self::{admin::Opening, services::MemoryParts};
-pub(crate) use self::{
-    admin::{advice, check_closed_stores, check_losses},
-    grades::Grades,
-    history::Readable,
-    import::{ImportOptions, case_of_row},
-    services::Services,
-};
-use crate::{
-    api::{self, ApiError, ApiResult, ticket::Ticket},
-    banks::{service::Banks, visibility::View},
-    config::home::Home,
-    conversations::Conversations,
-    learning::{
-        ingest::Ingest,
-        worker::{self, Induction},
-        writer::Loader,
-    },
-    sharing::joining::Joining,
-};
+use crate::services::{MemoryParts, Services, Shared};
 
 /// Poll count and interval for shutdown.
 const SHUTDOWN_POLLS: u32 = 500;
@@ -80,7 +34,7 @@ impl Memory {
     }
 
     /// The same memory, seen through `view`.
-    pub(crate) fn restricted(&self, view: View) -> Self {
+    pub fn restricted(&self, view: View) -> Self {
         if view == self.0.banks.view {
             self.clone()
         } else {
@@ -88,12 +42,12 @@ impl Memory {
         }
     }
 
-    pub(crate) fn services(&self) -> &Services {
+    pub fn services(&self) -> &Services {
         &self.0
     }
 
     /// Saves the address book now. After a key rotation, peers cannot reach this node until it has dialled them.
-    pub(crate) async fn save_peers(&self) -> ApiResult<()> {
+    pub async fn save_peers(&self) -> ApiResult<()> {
         self.blocking(|s| Ok(s.banks.engine.remember_peers_blocking()??)).await
     }
 
@@ -114,36 +68,36 @@ impl Memory {
     }
 
     /// Resolves a bank name, id or id prefix; `None` gives the default bank. Blocks.
-    pub(crate) fn bank(&self, name: Option<&str>) -> ApiResult<BankInfo> {
+    pub fn bank(&self, name: Option<&str>) -> ApiResult<BankInfo> {
         self.0.banks.resolve(name)
     }
 
-    pub(crate) fn banks(&self) -> &Banks {
+    pub fn banks(&self) -> &Banks {
         &self.0.banks
     }
 
-    pub(crate) fn teacher(&self) -> &crate::learning::teaching::Teacher {
+    pub fn teacher(&self) -> &folklore_ingest::Teacher {
         &self.0.teacher
     }
 
-    pub(crate) fn joining(&self) -> &Joining {
+    pub fn joining(&self) -> &Joining {
         &self.0.joining
     }
 
-    pub(crate) fn mailboxes(&self) -> &Arc<crate::sharing::mailbox::Mailboxes> {
+    pub fn mailboxes(&self) -> &Arc<folklore_sharing::Mailboxes> {
         &self.0.teams.mailboxes
     }
 
-    pub(crate) fn ingest(&self) -> &Ingest {
+    pub fn ingest(&self) -> &Ingest {
         &self.0.ingest
     }
 
-    pub(crate) fn home(&self) -> &Home {
+    pub fn home(&self) -> &Home {
         &self.0.banks.home
     }
 
     /// Recalls without side effects: nothing is counted, recorded in a run or hinted to peers.
-    pub(crate) async fn search(&self, request: api::RecallRequest) -> ApiResult<api::RecallResponse> {
+    pub async fn search(&self, request: api::RecallRequest) -> ApiResult<api::RecallResponse> {
         if request.run.is_some() {
             return Err(ApiError::bad_request("a search takes no run: use /v1/recall"));
         }
@@ -151,12 +105,7 @@ impl Memory {
     }
 
     /// Processes the queue of model jobs until `stop` is cancelled. Interrupted jobs stay queued.
-    pub(crate) async fn run_jobs(
-        self,
-        induction: Arc<Induction>,
-        conversations: Arc<Conversations>,
-        stop: CancellationToken,
-    ) {
+    pub async fn run_jobs(self, induction: Arc<Induction>, conversations: Arc<Conversations>, stop: CancellationToken) {
         let jobs = &self.0.jobs;
         let loader = Loader::new(
             jobs.lesson_writer.clone(),
@@ -165,11 +114,11 @@ impl Memory {
             jobs.remote.clone(),
             jobs.pool.clone(),
         );
-        worker::run(induction, loader, jobs.pool.clone(), stop).await;
+        run(induction, loader, jobs.pool.clone(), stop).await;
     }
 
     /// Calls `work` on a blocking thread.
-    pub(crate) async fn blocking<T: Send + 'static>(
+    pub async fn blocking<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Services) -> ApiResult<T> + Send + 'static,
     ) -> ApiResult<T> {

@@ -1,21 +1,15 @@
 //! Lists the questions that feedback has left for the operator, and carries out their answers.
 
+use folklore_api::{self as api, ApiError, ApiResult, ErrorCode, Grade, GradeRequest, MIN_ID_PREFIX, TimeMs};
+use folklore_ingest::{Answer, KeptQuestion, WaitingLesson};
 use folklore_protocol::Outcome;
+use folklore_recall::{ApproveRequest, MistakeId, given_text};
+use folklore_workspace::project;
 
 use super::{Grades, Services, waiting::reason};
-use crate::{
-    api::{self, ApiError, ApiResult, ErrorCode, Grade, GradeRequest, MIN_ID_PREFIX, TimeMs},
-    learning::{
-        ingest::WaitingLesson,
-        questions::{Answer, KeptQuestion},
-    },
-    mistakes::MistakeId,
-    recall::{ApproveRequest, given_text},
-    workspace::project,
-};
 
 /// This site's open questions, oldest first. They may quote a customer, so only an approver may see them. Blocks.
-pub(crate) fn list(services: &Services) -> ApiResult<Vec<api::Question>> {
+pub fn list(services: &Services) -> ApiResult<Vec<api::Question>> {
     let waiting = services.ingest.waiting().all()?;
     let describe = |question: KeptQuestion| api::Question {
         id: question.id(),
@@ -36,7 +30,7 @@ pub(crate) fn list(services: &Services) -> ApiResult<Vec<api::Question>> {
 }
 
 /// The mistakes whose fix waits for the answer to one of this site's questions. Blocks.
-pub(super) fn mistakes_with_held_fix(services: &Services) -> ApiResult<Vec<MistakeId>> {
+pub(crate) fn mistakes_with_held_fix(services: &Services) -> ApiResult<Vec<MistakeId>> {
     let questions = open(services)?;
     if questions.is_empty() {
         return Ok(Vec::new());
@@ -46,7 +40,7 @@ pub(super) fn mistakes_with_held_fix(services: &Services) -> ApiResult<Vec<Mista
 }
 
 /// The open questions of all banks, without those whose held changes have gone since the writer's last commit. Blocks.
-pub(super) fn all_open(services: &Services) -> ApiResult<Vec<KeptQuestion>> {
+pub(crate) fn all_open(services: &Services) -> ApiResult<Vec<KeptQuestion>> {
     let mut questions = services.lesson_writer.questions.all()?;
     questions.retain(KeptQuestion::is_open);
     if questions.iter().any(|it| !it.held.is_empty()) {
@@ -57,7 +51,7 @@ pub(super) fn all_open(services: &Services) -> ApiResult<Vec<KeptQuestion>> {
 }
 
 /// The question is closed last, so an answer that a crash has interrupted can be given again.
-pub(crate) async fn answer(grades: Grades, request: api::AnswerQuestionRequest) -> ApiResult<api::AnsweredQuestion> {
+pub async fn answer(grades: Grades, request: api::AnswerQuestionRequest) -> ApiResult<api::AnsweredQuestion> {
     let memory = grades.memory.clone();
     let words = request.answer.trim().to_owned();
     let answer = read_answer(&words)?;

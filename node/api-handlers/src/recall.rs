@@ -4,39 +4,27 @@ mod search;
 
 use std::{collections::BTreeSet, sync::Arc, time::Instant};
 
+use folklore_api::{self as api, ApiError, ApiResult};
+use folklore_banks::{
+    Banks, BlockingPool, Shards, archive::stored_forms, deadline_ms, outgoing, to_standing, to_view, wait,
+};
+use folklore_ingest::Teacher;
+use folklore_pacing::timing;
+use folklore_privacy::redacted;
 use folklore_protocol::{BankId, Lesson, LessonId, Standing, message::MAX_NEAR_BYTES};
+use folklore_recall::{
+    Approvals, Audience, Deliveries, Eligibility, Embedders, Gathered, Library, RERANK_EXPLICIT, Recipients, Responses,
+    SearchPlan, SearchPolicy, TrialRun, to_embedder,
+};
+use folklore_run_log::{LessonInReply, LiveRuns};
+use folklore_scope::environment::environment_of;
+use folklore_stats::Metrics;
 use folklore_store::{
     catalogue::{Explained, Query, QueryOptions, Recalled, RemoteHits},
     storage::runs::log::{Lease, RunInfo},
 };
 
 use self::search::{Filtered, Reader, Search, Withheld};
-use crate::{
-    api::{self, ApiError, ApiResult},
-    banks::{
-        archive::stored_forms,
-        blocking::{BlockingPool, wait},
-        peer_query::{deadline_ms, outgoing},
-        service::Banks,
-        shards::Shards,
-        views::{to_standing, to_view},
-    },
-    environment::environment_of,
-    learning::{
-        live_run::{LessonInReply, LiveRuns},
-        teaching::Teacher,
-    },
-    privacy::sanitize::redacted,
-    recall::{
-        Approvals, Audience, Eligibility, Library, Recipients,
-        deliveries::Deliveries,
-        embedders::{Embedders, to_embedder},
-        network_recall::{Gathered, RERANK_EXPLICIT, Responses, SearchPlan, SearchPolicy},
-        results::TrialRun,
-    },
-    stats::metrics::Metrics,
-    timing,
-};
 
 /// Default diversity when recalling for several attempts.
 const ATTEMPTS_DIVERSITY: f32 = 0.5;
@@ -54,16 +42,16 @@ struct Lookup {
     reader: Reader,
 }
 
-pub(crate) struct Recall {
-    pub(super) banks: Arc<Banks>,
-    pub(super) approvals: Approvals,
-    pub(super) library: Library,
-    pub(super) embedders: Arc<Embedders>,
-    pub(super) deliveries: Arc<Deliveries>,
-    pub(super) live_runs: Arc<LiveRuns>,
-    pub(super) teacher: Teacher,
-    pub(super) metrics: Arc<Metrics>,
-    pub(super) pool: BlockingPool,
+pub struct Recall {
+    pub(crate) banks: Arc<Banks>,
+    pub(crate) approvals: Approvals,
+    pub(crate) library: Library,
+    pub(crate) embedders: Arc<Embedders>,
+    pub(crate) deliveries: Arc<Deliveries>,
+    pub(crate) live_runs: Arc<LiveRuns>,
+    pub(crate) teacher: Teacher,
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) pool: BlockingPool,
 }
 
 impl Recall {
@@ -77,7 +65,7 @@ impl Recall {
     }
 
     /// Recalls and updates the usage statistics. A request for explanations comes from a person, and is not counted.
-    pub(super) async fn deliver(self: &Arc<Self>, request: api::RecallRequest) -> ApiResult<api::RecallResponse> {
+    pub(crate) async fn deliver(self: &Arc<Self>, request: api::RecallRequest) -> ApiResult<api::RecallResponse> {
         let response = self.recall(request.clone()).await?;
         if request.explain {
             return Ok(response);
@@ -96,7 +84,7 @@ impl Recall {
         self.pool.run(self, count).await
     }
 
-    pub(super) async fn recall(self: &Arc<Self>, request: api::RecallRequest) -> ApiResult<api::RecallResponse> {
+    pub(crate) async fn recall(self: &Arc<Self>, request: api::RecallRequest) -> ApiResult<api::RecallResponse> {
         let attempts = request.attempts;
         let (plan, lookup) = self.pool.run(self, move |this| this.prepare(request)).await?;
         let responses = plan.ask(&self.banks.engine).await;
@@ -112,7 +100,7 @@ impl Recall {
     }
 
     /// The lessons for a resumed run's task.
-    pub(super) fn for_resume(
+    pub(crate) fn for_resume(
         &self,
         task: &str,
         options: QueryOptions,
@@ -171,7 +159,7 @@ impl Recall {
     }
 
     /// Notes lessons that the holder of a lease gets outside the advice for a step.
-    pub(super) fn give(&self, lease: &Lease, ids: &[LessonId]) -> ApiResult<()> {
+    pub(crate) fn give(&self, lease: &Lease, ids: &[LessonId]) -> ApiResult<()> {
         self.deliveries.record_ids(lease, ids)?;
         let info = self.deliveries.leased_run(lease)?;
         self.live_runs.with_recorded(&info, |run| {
@@ -262,7 +250,7 @@ impl Recall {
     }
 
     /// The filter for an agent that asks for the lessons of one bank, or of all.
-    pub(super) fn eligibility(&self, only: Option<BankId>, environment: Option<&str>) -> Eligibility<'_> {
+    pub(crate) fn eligibility(&self, only: Option<BankId>, environment: Option<&str>) -> Eligibility<'_> {
         let other_banks = if only.is_some() { api::OtherBanks::None } else { api::OtherBanks::All };
         let audience = Audience::new(only, other_banks).of_any_project_in(environment);
         self.teacher.eligibility(Audience { is_explicit: true, ..audience })
@@ -316,8 +304,8 @@ impl Recall {
             hits: hits.map(Into::into).collect(),
             reason: match recalled.reason {
                 // Reporting `Filtered` to a single-bank token would reveal that another bank has a match.
-                Some(api::EmptyReason::Filtered) if self.banks.view.bank.is_some() => {
-                    Some(api::EmptyReason::BelowThreshold)
+                Some(folklore_store::search::recall::EmptyReason::Filtered) if self.banks.view.bank.is_some() => {
+                    Some(folklore_store::search::recall::EmptyReason::BelowThreshold)
                 }
                 reason => reason,
             },

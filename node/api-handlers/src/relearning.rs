@@ -4,21 +4,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_api::ApiResult;
+use folklore_banks::Shards;
+use folklore_ingest::{Ingest, LessonPlacement, SourceId};
 use folklore_protocol::{
     AuthorId, LessonId,
     rulebook::{Rulebook, Status, VersionEnd},
 };
+use folklore_recall::{RelearningReport, Review, is_recovered};
 use folklore_store::storage::bank::BankInfo;
-
-use crate::{
-    api::ApiResult,
-    banks::shards::Shards,
-    learning::{
-        ingest::{Ingest, LessonPlacement, SourceId},
-        writer::LessonWriter,
-    },
-    recall::{relearning_progress::RelearningReport, review::Review, rules::is_recovered},
-};
+use folklore_writer::LessonWriter;
 
 /// A line of void versions that no person has refused.
 struct VoidRule {
@@ -72,7 +67,7 @@ impl VoidVersions {
 }
 
 /// This site's part in the relearning of one bank.
-pub(super) struct Relearning<'a> {
+pub(crate) struct Relearning<'a> {
     pub bank: BankInfo,
     ingest: &'a Ingest,
     review: &'a Review,

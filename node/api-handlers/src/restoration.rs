@@ -8,24 +8,22 @@ mod records;
 
 use std::collections::BTreeSet;
 
+use folklore_api::{self as api, ApiError, ApiResult, ErrorCode, TimeMs};
+use folklore_banks::local_bank;
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{Lesson, LessonId};
+use folklore_recall::{redacted, shown_text};
 use folklore_store::{
     lesson_class::{Classified, LessonMark},
     storage::bank::BankInfo,
 };
+use folklore_workspace::project;
 
 use self::{grades::Rollback, plan::Planner, records::Change};
 use super::Services;
-use crate::{
-    api::{self, ApiError, ApiResult, ErrorCode, TimeMs},
-    banks::engine::local_bank,
-    recall::{redacted, shown_text},
-    workspace::project,
-};
 
 /// Each bank or shard gets one commit, so an interruption leaves it unchanged or wholly restored.
-pub(crate) fn restore(services: &Services, request: &api::RestoreRequest) -> ApiResult<api::RestoreResponse> {
+pub fn restore(services: &Services, request: &api::RestoreRequest) -> ApiResult<api::RestoreResponse> {
     let Services { ingest, lessons, lesson_writer, teacher, .. } = services;
     let _paused = request.confirm.is_some().then(|| lesson_writer.pause());
     teacher.fallbacks().refresh();

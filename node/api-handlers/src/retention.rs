@@ -10,23 +10,22 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_api::{ApiError, ApiResult, RetentionPolicy, RetentionReport, RetentionRequest};
+use folklore_banks::archive;
+use folklore_event_handlers::Conversations;
+use folklore_ingest::Ingest;
+use folklore_pacing::Pacer;
+use folklore_precedents::CaseId;
 use folklore_protocol::RunDigest;
+use folklore_scope::environment;
 use folklore_store::storage::bank::Store;
+use folklore_writer::LessonWriter;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use tokio::task::spawn_blocking;
 use tokio_util::sync::CancellationToken;
 
 use super::Services;
-use crate::{
-    activity::Pacer,
-    api::{ApiError, ApiResult, RetentionPolicy, RetentionReport, RetentionRequest},
-    banks::archive,
-    conversations::Conversations,
-    environment,
-    learning::{ingest::Ingest, writer::LessonWriter},
-    precedents::CaseId,
-};
 
 /// Names of store settings.
 const POLICY: &str = "run-retention";
@@ -81,7 +80,7 @@ struct Candidate {
 }
 
 #[derive(Clone)]
-pub(crate) struct Retention {
+pub struct Retention {
     ingest: Ingest,
     conversations: Arc<Conversations>,
     lesson_writer: LessonWriter,

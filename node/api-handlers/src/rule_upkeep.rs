@@ -6,13 +6,15 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_api::ApiResult;
+use folklore_pacing::{Pacer, timing};
 use folklore_protocol::LessonId;
 use folklore_store::lesson_class::LessonMark;
+use folklore_writer::Merges;
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 use super::{Memory, Services, relearning::Relearning};
-use crate::{activity::Pacer, api::ApiResult, learning::writer::Merges, timing};
 
 const ROUND_INTERVAL: Duration = Duration::from_millis(500);
 /// The longest sleep while a merge waits for its turn or rules are learned again, and otherwise.
@@ -33,9 +35,9 @@ struct Upkeep {
 
 impl Memory {
     /// Runs until `stop` is cancelled.
-    pub(crate) async fn maintain_rules(self, stop: CancellationToken) {
+    pub async fn maintain_rules(self, stop: CancellationToken) {
         let upkeep = Arc::new(Mutex::new(Upkeep {
-            merges: Merges::new(self.0.lesson_writer.clone()),
+            merges: Merges::new(self.services().lesson_writer.clone()),
             settled: None,
             scanned: None,
             relearning: None,
@@ -44,7 +46,7 @@ impl Memory {
         let mut max_sleep = IDLE_INTERVAL;
         while stop.run_until_cancelled(pacer.next_round(max_sleep)).await.is_some() {
             let shared = upkeep.clone();
-            if let Err(error) = self.0.pool.run(&self.0, move |services| shared.lock().round(services)).await {
+            if let Err(error) = self.blocking(move |services| shared.lock().round(services)).await {
                 tracing::warn!(%error, "cannot queue the rules that must be merged or learned again");
             }
             max_sleep = if upkeep.lock().is_waiting() { WAITING_INTERVAL } else { IDLE_INTERVAL };

@@ -1,24 +1,22 @@
 //! Erases finished runs from each store in the [table of a home's files](files).
 
+use folklore_api::ApiResult;
+use folklore_banks::archive;
+use folklore_config::{Eraser, files};
+use folklore_ingest::SourceId;
 use folklore_protocol::RunDigest;
 
 use super::jobs::Jobs;
-use crate::{
-    api::ApiResult,
-    banks::archive,
-    config::home::files::{self, Eraser},
-    learning::ingest::SourceId,
-};
 
 #[derive(Clone, Copy)]
-pub(super) enum Cause {
+pub(crate) enum Cause {
     /// `runs drop`, which has erased the examples already.
     Dropped,
     /// `import --undo`, which withdraws the examples and drops the reflections itself.
     Undone { has_counted_errors: bool },
 }
 
-pub(super) struct RunErasure {
+pub(crate) struct RunErasure {
     pub runs: Vec<RunDigest>,
     /// The names under which the runs' episodes and reflections are kept.
     pub conversations: Vec<String>,

@@ -2,6 +2,16 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use folklore_api::{self as api, ApiError, ApiResult, Ask, DEFAULT_DEADLINE_MS, MIN_ID_PREFIX};
+use folklore_banks::{
+    BankRun, Banks, BlockingPool, MAX_READ_TASKS, MIN_KEY_PART_BYTES, RemoteRuns, TaskRuns,
+    archive::{self, MAX_COMPARED_BYTES, MAX_GROUP, stored_forms, task_in_bank},
+    silent_peers_note,
+};
+use folklore_events::parse_digest;
+use folklore_formats::brief;
+use folklore_ingest::Ingest;
+use folklore_model_jobs::trace;
 use folklore_protocol::{
     RunDigest,
     attempts::TaskName,
@@ -11,21 +21,6 @@ use folklore_store::{
     redact::is_all_redacted,
     run::{Run, RunStatus, digest_hex},
     storage::bank::BankInfo,
-};
-
-use super::{induction::trace, ingest::Ingest};
-use crate::{
-    api::{self, ApiError, ApiResult, Ask, DEFAULT_DEADLINE_MS, MIN_ID_PREFIX},
-    banks::{
-        archive::{self, MAX_COMPARED_BYTES, MAX_GROUP, stored_forms, task_in_bank},
-        blocking::BlockingPool,
-        engine::{MAX_READ_TASKS, MIN_KEY_PART_BYTES},
-        peer_query::silent_peers_note,
-        remote_runs::{BankRun, RemoteRuns, TaskRuns},
-        service::Banks,
-    },
-    conversations::run_names::parse_digest,
-    privacy::sanitize::brief,
 };
 
 /// The local tasks that match a query.

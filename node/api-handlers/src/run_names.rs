@@ -3,26 +3,23 @@
 //! A name that a client has chosen holds within its environment. An id stands for one run, and finds it for every caller
 //! that [reaches](Environment::reaches) the run's environment.
 
-use folklore_store::storage::runs::log::{RunId, RunInfo};
-
-use crate::{
-    api::{ApiResult, RunSummary},
-    banks::{
-        grade_questions::RunQuery,
-        service::Banks,
-        stored_names::{is_marked, was_given},
-    },
-    conversations::{Conversations, NamedConversation, Origin, run_names::NameHash},
-    environment::{self, Environment},
-    learning::run_log::names::is_clients_name,
+use folklore_api::{ApiResult, RunSummary};
+use folklore_banks::{
+    Banks, RunQuery,
+    stored_names::{is_marked, was_given},
 };
+use folklore_event_handlers::{Conversations, NamedConversation};
+use folklore_events::{NameHash, Origin};
+use folklore_run_log::is_clients_name;
+use folklore_scope::{Environment, environment};
+use folklore_store::storage::runs::log::{RunId, RunInfo};
 
 /// A continuation's id ends with this many bytes of the hash of its conversation's id.
 const LINK_BYTES: usize = 8;
 
 /// Who asks for a run, which decides in whose environment a name is looked up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Asker {
+pub(crate) enum Asker {
     /// A client of this node, in the environment of its request.
     Caller,
     /// Another member of the run's bank, in the environment that its query selects.
@@ -49,14 +46,14 @@ impl Asker {
 
 /// Whether a conversation that matches `query` is of the environment that it means. One that names none means
 /// production.
-pub(super) fn is_meant(origin: &Origin, query: &RunQuery) -> bool {
+pub(crate) fn is_meant(origin: &Origin, query: &RunQuery) -> bool {
     let (project, environment) = environment::split(&origin.project);
     let names_none = query.project.is_none_or(|it| it == NameHash::of(project));
     environment.is_none() || !names_none || !is_clients_name(origin, &query.name)
 }
 
 /// The runs that have a name. The two stores of steps assign their names independently.
-pub(super) struct NamedRuns {
+pub(crate) struct NamedRuns {
     /// A run of `begin` and `end`. Never a copy of a peer's run, or a state log.
     pub recorded: Option<RunInfo>,
     /// The latest conversation.
@@ -66,7 +63,7 @@ pub(super) struct NamedRuns {
 }
 
 /// Finds runs by a given name, a listed name or an id, in the banks that the caller sees.
-pub(super) fn resolve(
+pub(crate) fn resolve(
     banks: &Banks,
     conversations: &Conversations,
     query: &RunQuery,
@@ -92,7 +89,7 @@ pub(super) fn resolve(
 }
 
 /// Like [`NamedRuns::recorded`], but one may be a stale continuation. An operator may get one of each environment.
-pub(super) fn recorded(banks: &Banks, query: &RunQuery, asker: Asker) -> Vec<RunInfo> {
+pub(crate) fn recorded(banks: &Banks, query: &RunQuery, asker: Asker) -> Vec<RunInfo> {
     let mut runs = banks.view.runs(&banks.store);
     runs.retain(|run| run.copy_of.is_none() && !run.is_state());
     runs.retain(|run| {
@@ -112,7 +109,7 @@ fn has_id(run: &RunInfo, name: &NameHash) -> bool {
 }
 
 /// Stays the same until the conversation gets another step, so that a repeated `resume` finds its run.
-pub(super) fn continuation_id(conversation: &RunSummary) -> RunId {
+pub(crate) fn continuation_id(conversation: &RunSummary) -> RunId {
     let RunSummary { id, began, steps, .. } = conversation;
     let mut bytes = [0; 2 * LINK_BYTES];
     bytes[..LINK_BYTES].copy_from_slice(&short_hash(&format!("{id} {} {steps}", began.0)));
@@ -121,7 +118,7 @@ pub(super) fn continuation_id(conversation: &RunSummary) -> RunId {
 }
 
 /// Whether `run` is a continuation of the conversation with this id.
-pub(super) fn continues(run: &RunInfo, conversation: &str) -> bool {
+pub(crate) fn continues(run: &RunInfo, conversation: &str) -> bool {
     run.id.0.ends_with(&short_hash(conversation))
 }
 

@@ -16,7 +16,25 @@ mod steps;
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use folklore_api::{self as api, ApiError, ApiResult, TimeMs};
+use folklore_banks::{
+    Banks,
+    stored_names::{given_name, is_marked},
+    to_view,
+};
+use folklore_config::refuse_secret;
+use folklore_events::rejected_observation;
+use folklore_formats::brief;
+use folklore_ingest::Ingest;
+use folklore_privacy::{PromptAndTools, Redactions, altered, placeholder, redacted};
 use folklore_protocol::{BankId, Lesson, LessonId, Outcome};
+use folklore_recall::{AgentSetup, Deliveries, TrialRun};
+use folklore_run_log::LiveRuns;
+use folklore_scope::{
+    Environment,
+    environment::{self, environment_of},
+};
+use folklore_stats::RunKey;
 use folklore_store::{
     catalogue::QueryOptions,
     run::{self, Run, Step},
@@ -25,6 +43,8 @@ use folklore_store::{
         state::STATE_PREFIX,
     },
 };
+use folklore_workspace::project;
+use folklore_writer::LessonWriter;
 
 use self::{
     choice::{choose, unshared_run},
@@ -33,7 +53,7 @@ use self::{
     lookup::{copies_named, name_to_store, only_one, redacted_classes},
     steps::redacted_step,
 };
-pub(super) use self::{
+pub(crate) use self::{
     convert::{to_detail, to_run, to_summary},
     ending::current_outcome,
     failover::Failover,
@@ -41,35 +61,20 @@ pub(super) use self::{
     states::{StateLogs, States},
 };
 use super::recall::Recall;
-use crate::{
-    api::{self, ApiError, ApiResult, TimeMs},
-    banks::{
-        service::Banks,
-        stored_names::{given_name, is_marked},
-        views::to_view,
-    },
-    config::home::refuse_secret,
-    environment::{self, Environment, environment_of},
-    learning::{ingest::Ingest, live_run::LiveRuns, rejection::rejected_observation, writer::LessonWriter},
-    privacy::sanitize::{PromptAndTools, Redactions, altered, brief, placeholder, redacted},
-    recall::{agent_setups::AgentSetup, deliveries::Deliveries, results::TrialRun},
-    stats::run_ledger::RunKey,
-    workspace::project,
-};
 
 /// Earlier lessons that `resume` delivers again.
 const MAX_REDELIVERED: usize = 16;
 /// The open runs of all environments other than production, so that a load test leaves production room.
 const MAX_OPEN_OUTSIDE_PRODUCTION: usize = MAX_OPEN_RUNS / 2;
 
-pub(crate) struct Runs {
-    pub(super) ingest: Ingest,
-    pub(super) banks: Arc<Banks>,
-    pub(super) failover: Arc<Failover>,
-    pub(super) recall: Arc<Recall>,
-    pub(super) deliveries: Arc<Deliveries>,
-    pub(super) live_runs: Arc<LiveRuns>,
-    pub(super) lesson_writer: LessonWriter,
+pub struct Runs {
+    pub(crate) ingest: Ingest,
+    pub(crate) banks: Arc<Banks>,
+    pub(crate) failover: Arc<Failover>,
+    pub(crate) recall: Arc<Recall>,
+    pub(crate) deliveries: Arc<Deliveries>,
+    pub(crate) live_runs: Arc<LiveRuns>,
+    pub(crate) lesson_writer: LessonWriter,
 }
 
 impl Runs {
@@ -134,7 +139,7 @@ impl Runs {
         if run.task.is_empty() {
             return Err(ApiError::bad_request("the task is empty: say what is to be done"));
         }
-        let shared = shared && !bank.is_public() && !crate::banks::engine::local_bank::is_local(&bank);
+        let shared = shared && !bank.is_public() && !folklore_banks::local_bank::is_local(&bank);
         let given_task = std::mem::take(&mut run.task);
         let mut redactions = Redactions::default();
         redactions.sanitize_run(&mut run, run::MAX_STEP_TEXT_BYTES);
@@ -213,7 +218,7 @@ impl Runs {
         Ok(())
     }
 
-    pub fn step(&self, request: api::StepRequest) -> ApiResult<api::StepResponse> {
+    pub(crate) fn step(&self, request: api::StepRequest) -> ApiResult<api::StepResponse> {
         let lease = self.banks.lease(&request.run)?;
         // An ended run is rejected by the store below.
         let info = self.banks.store.run_info(&lease.name).ok();
@@ -282,7 +287,7 @@ impl Runs {
         })
     }
 
-    pub fn resume(&self, request: &api::ResumeRequest) -> ApiResult<api::ResumeResponse> {
+    pub(crate) fn resume(&self, request: &api::ResumeRequest) -> ApiResult<api::ResumeResponse> {
         self.resume_in(self.banks.view.environment, request)
     }
 
@@ -416,7 +421,7 @@ impl Runs {
     }
 
     /// Drops the copy of a peer's run and prevents it from being copied again.
-    pub fn drop_copy(&self, name: &str) -> ApiResult<api::DropRunResponse> {
+    pub(crate) fn drop_copy(&self, name: &str) -> ApiResult<api::DropRunResponse> {
         let named = copies_named(&self.banks, name);
         let named = if named.is_empty() { vec![self.banks.view.run(&self.banks.store, name)?] } else { named };
         let run = only_one(named, "with that name")?;
@@ -431,7 +436,7 @@ impl Runs {
 }
 
 /// The key that the run of this `begin` will have in trials.
-pub(super) fn upcoming_key(banks: &Banks, key: &str, request: &api::BeginRequest) -> ApiResult<RunKey> {
+pub(crate) fn upcoming_key(banks: &Banks, key: &str, request: &api::BeginRequest) -> ApiResult<RunKey> {
     let bank = banks.resolve(request.bank.as_deref())?.id;
     let mut run =
         Run { agent: request.agent.clone(), tags: tags_of(request, banks.view.environment)?, ..Run::default() };

@@ -1,13 +1,11 @@
 //! Answers `POST /v1/script`.
 
+use folklore_api::{ApiError, ApiResult, OtherBanks, ScriptRequest, ScriptResponse};
 use folklore_protocol::Lesson;
+use folklore_recall::Audience;
+use folklore_scripts::{gate_of, routine::call_names_in};
 
 use super::Services;
-use crate::{
-    api::{ApiError, ApiResult, OtherBanks, ScriptRequest, ScriptResponse},
-    recall::Audience,
-    scripts::{permissions::gate_of, routine::call_names_in},
-};
 
 impl Services {
     /// Starts a script, or gives it the results of a round.

@@ -2,9 +2,19 @@
 
 use std::{net::SocketAddr, sync::Arc};
 
+use folklore_banks::{Adviser, Banks, BlockingPool, EngineHandle, Peers, RemoteRuns, View};
+use folklore_config::{Home, HomeLock};
+use folklore_embedding::{Embedding, Reranker};
+use folklore_ingest::{Ingest, Teacher};
+use folklore_model_jobs::Induction;
 use folklore_net::NetworkHandle;
 use folklore_protocol::Keypair;
+use folklore_recall::{Approvals, Conflicts, Deliveries, Embedders, Holder, Lineage, Review};
+use folklore_run_log::{Episodes, LiveRuns, RunLog};
+use folklore_sharing::{Community, Governance, Invitations, Joining, Mailboxes, Teams};
+use folklore_stats::Metrics;
 use folklore_store::{catalogue::Catalogue, storage::bank::Store};
+use folklore_writer::LessonWriter;
 use parking_lot::Mutex;
 
 use super::{
@@ -25,35 +35,7 @@ use super::{
     tidy::{Tidy, Tidying},
     waiting::Waiting,
 };
-use crate::{
-    banks::{
-        blocking::BlockingPool,
-        engine::{Adviser, EngineHandle},
-        peers::Peers,
-        remote_runs::RemoteRuns,
-        service::Banks,
-        visibility::View,
-    },
-    config::home::{Home, HomeLock},
-    embedding::{Embedding, reranker::Reranker},
-    learning::{
-        episodes::Episodes, induce::Inducer, ingest::Ingest, live_run::LiveRuns, run_finder::RunFinder,
-        run_log::RunLog, teaching::Teacher, worker::Induction, writer::LessonWriter,
-    },
-    recall::{
-        Approvals,
-        deliveries::Deliveries,
-        embedders::Embedders,
-        lineage::Lineage,
-        review::{Conflicts, Review},
-        serving::Holder,
-    },
-    sharing::{
-        community::Community, governance::Governance, invitations::Invitations, joining::Joining, mailbox::Mailboxes,
-        teams::Teams,
-    },
-    stats::metrics::Metrics,
-};
+use crate::{induce::Inducer, run_finder::RunFinder};
 
 /// The running components that a [`Memory`](super::Memory) is built from.
 #[derive(Clone)]
@@ -85,7 +67,7 @@ pub struct MemoryParts {
 }
 
 /// The state that all views of a memory have in common.
-pub(super) struct Shared {
+pub(crate) struct Shared {
     parts: MemoryParts,
     ingest: Ingest,
     approvals: Approvals,
@@ -98,7 +80,7 @@ pub(super) struct Shared {
     pool: BlockingPool,
     deciding: Arc<Mutex<()>>,
     taking_over: Arc<Mutex<()>>,
-    pub(super) sweeping: Arc<Mutex<()>>,
+    pub(crate) sweeping: Arc<Mutex<()>>,
     conflicts: Arc<Conflicts>,
     lineage: Arc<Lineage>,
     tidying: Arc<Tidying>,
@@ -165,9 +147,9 @@ impl Shared {
 }
 
 /// The internal API: a node's services, as seen through one [`View`]. Unless they are `async`, their methods block.
-pub(crate) struct Services {
-    pub(super) shared: Arc<Shared>,
-    pub(super) pool: BlockingPool,
+pub struct Services {
+    pub(crate) shared: Arc<Shared>,
+    pub(crate) pool: BlockingPool,
     pub banks: Arc<Banks>,
     pub peers: Arc<Peers>,
     pub joining: Arc<Joining>,
@@ -175,7 +157,7 @@ pub(crate) struct Services {
     pub governance: Arc<Governance>,
     pub teams: Teams,
     pub community: Community,
-    pub review: Arc<Review>,
+    pub(crate) review: Arc<Review>,
     pub recall: Arc<Recall>,
     pub attempts: Arc<Attempts>,
     pub inducer: Arc<Inducer>,
@@ -210,7 +192,7 @@ macro_rules! wire {
 
 impl Services {
     /// Only clones handles, so it is cheap enough to call for each request.
-    pub(super) fn new(shared: Arc<Shared>, view: View) -> Self {
+    pub(crate) fn new(shared: Arc<Shared>, view: View) -> Self {
         let Shared {
             parts,
             ingest,

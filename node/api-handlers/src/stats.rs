@@ -2,19 +2,17 @@
 
 mod playbook_fixes;
 
+use folklore_api::{ApiResult, DEFAULT_STATS_DAYS, KnownFix, RepeatedError, Stats, StatsRequest};
+use folklore_banks::Shards;
 use folklore_fixes::tags::PROJECT_PREFIX;
+use folklore_privacy::redacted;
 use folklore_protocol::{BankId, Lesson, LessonId, State};
+use folklore_recall::Approvals;
+use folklore_stats::{ErrorSource, usage::NO_BANK};
 use folklore_store::catalogue::{Catalogue, Hit, Query, QueryOptions, RemoteHits};
 
 use self::playbook_fixes::PlaybookFixes;
 use super::Services;
-use crate::{
-    api::{ApiResult, DEFAULT_STATS_DAYS, KnownFix, RepeatedError, Stats, StatsRequest},
-    banks::shards::Shards,
-    privacy::sanitize::redacted,
-    recall::Approvals,
-    stats::{errors::ErrorSource, usage::NO_BANK},
-};
 
 const CANDIDATES: usize = 3;
 
@@ -51,7 +49,7 @@ impl Services {
 }
 
 /// The banks whose counts are reported: `only`, or all that this node has not left.
-pub(super) fn shown_banks(catalogue: &Catalogue, only: Option<BankId>) -> Vec<BankId> {
+pub(crate) fn shown_banks(catalogue: &Catalogue, only: Option<BankId>) -> Vec<BankId> {
     let banks = catalogue.banks();
     let only = only.map(|only| Shards::among(&banks, &only));
     let is_shown = |bank: &BankId| only.as_ref().is_none_or(|only| only.contains(bank)) && !catalogue.has_left(bank);

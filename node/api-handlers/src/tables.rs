@@ -5,13 +5,11 @@
 use std::{collections::BTreeMap, path::Path};
 
 use folklore_formats::{
-    FileError,
+    FileError, brief,
     table::{self, CaseTable, Mapping},
 };
 use serde::de::IgnoredAny;
 use serde_json::Value;
-
-use crate::privacy::sanitize::brief;
 
 const SEPARATOR: char = '|';
 
@@ -24,7 +22,7 @@ struct Alternatives<'a> {
 }
 
 /// Like [`table::read_cases`]. With alternatives, a task's fields get their first names, so all files' tasks are alike.
-pub(crate) fn read_cases(path: &Path, mapping: &Mapping) -> Result<CaseTable, FileError> {
+pub fn read_cases(path: &Path, mapping: &Mapping) -> Result<CaseTable, FileError> {
     // A column's own name may have the separator.
     let literal = table::read_cases(path, mapping);
     let mut values = mapping.input.iter().chain(&mapping.expected).chain(&mapping.date);
@@ -54,7 +52,7 @@ pub(crate) fn read_cases(path: &Path, mapping: &Mapping) -> Result<CaseTable, Fi
 }
 
 /// Whether a file was refused because it has no column that a flag names.
-pub(crate) fn lacks_column(error: &FileError) -> bool {
+pub fn lacks_column(error: &FileError) -> bool {
     error.to_string().contains("', but its columns are ")
 }
 

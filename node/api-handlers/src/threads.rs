@@ -12,29 +12,22 @@ mod write;
 use std::sync::Arc;
 
 use data_encoding::HEXLOWER;
+use folklore_api::{ApiError, ApiResult, ThreadLoss};
+use folklore_banks::{Banks, Locked, LogError, Space, ThreadStore, local_bank::is_local, stored_names::thread_prefix};
+use folklore_ingest::Ingest;
 use folklore_protocol::{
     canonical::{DecodeError, shorten},
     thread::{ItemId, ThreadKey},
 };
 use folklore_store::storage::bank::BankInfo;
 
-pub(super) use self::search::FoundThread;
+pub(crate) use self::search::FoundThread;
 use super::runs::{StateLogs, States};
-use crate::{
-    api::{ApiError, ApiResult, ThreadLoss},
-    banks::{
-        engine::local_bank::is_local,
-        service::Banks,
-        stored_names::thread_prefix,
-        threads::{Locked, LogError, Space, ThreadStore},
-    },
-    learning::ingest::Ingest,
-};
 
-pub(crate) struct Threads {
-    pub(super) ingest: Ingest,
-    pub(super) banks: Arc<Banks>,
-    pub(super) states: Arc<States>,
+pub struct Threads {
+    pub(crate) ingest: Ingest,
+    pub(crate) banks: Arc<Banks>,
+    pub(crate) states: Arc<States>,
 }
 
 /// The thread that a request is about.
@@ -106,8 +99,8 @@ fn parse_ids(texts: &[String]) -> ApiResult<Vec<ItemId>> {
 
 fn page_size(limit: Option<usize>, default: usize) -> ApiResult<usize> {
     match limit.unwrap_or(default) {
-        size @ ..=crate::api::MAX_THREAD_PAGE => Ok(size),
-        _ => Err(ApiError::bad_request(format!("'limit' must be at most {}", crate::api::MAX_THREAD_PAGE))),
+        size @ ..=folklore_api::MAX_THREAD_PAGE => Ok(size),
+        _ => Err(ApiError::bad_request(format!("'limit' must be at most {}", folklore_api::MAX_THREAD_PAGE))),
     }
 }
 

@@ -3,29 +3,24 @@
 
 use std::sync::Arc;
 
+use folklore_api::{self as api, ApiError, ApiResult, Check, MIN_ID_PREFIX, short_id};
+use folklore_banks::{Banks, is_within};
+use folklore_ingest::{Destination, Ingest, Teacher, WaitingLesson, waiting::DISCARDED_DIR};
+use folklore_privacy::{Strictness, placeholder};
+use folklore_recall::{Approval, ApproveRequest, HeldLesson, given_text, triggers, wording::bank_argument};
 use folklore_store::{lesson_class::Classified, storage::bank::BankInfo};
+use folklore_workspace::project;
+use folklore_writer::LessonWriter;
 
 use super::curation::Curation;
-use crate::{
-    api::{self, ApiError, ApiResult, Check, MIN_ID_PREFIX, short_id},
-    banks::{service::Banks, shards::is_within},
-    learning::{
-        ingest::{DISCARDED_DIR, Ingest, WaitingLesson},
-        teaching::{Destination, Teacher},
-        writer::LessonWriter,
-    },
-    privacy::sanitize::{Strictness, placeholder},
-    recall::{Approval, ApproveRequest, HeldLesson, given_text, results::wording::bank_argument, triggers},
-    workspace::project,
-};
 
 #[derive(Clone)]
-pub(crate) struct Waiting {
-    pub(super) banks: Arc<Banks>,
-    pub(super) ingest: Ingest,
-    pub(super) teacher: Teacher,
-    pub(super) lesson_writer: LessonWriter,
-    pub(super) curation: Curation,
+pub struct Waiting {
+    pub(crate) banks: Arc<Banks>,
+    pub(crate) ingest: Ingest,
+    pub(crate) teacher: Teacher,
+    pub(crate) lesson_writer: LessonWriter,
+    pub(crate) curation: Curation,
 }
 
 impl Waiting {
@@ -255,7 +250,7 @@ fn has_lost_its_words(lesson: &WaitingLesson) -> bool {
     lesson.words.iter().all(|word| placeholder::occurs_in(word))
 }
 
-pub(super) fn reason(lesson: &WaitingLesson) -> String {
+pub(crate) fn reason(lesson: &WaitingLesson) -> String {
     let words: Vec<String> = lesson.words.iter().map(|word| format!("\"{word}\"")).collect();
     let mut reasons = Vec::from_iter(lesson.concern.iter().map(|concern| format!("it {concern}")));
     if !words.is_empty() {

@@ -1,14 +1,15 @@
 //! Types for agents: their names, what their runs cost, and what memory changes in that.
 
+use folklore_formats::usage::TokenUsage;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{ChangeMark, ControlComparison, Measure, RunCost, TimeMs, TokenUsage};
+use super::{ChangeMark, ControlComparison, Measure, RunCost, TimeMs};
 
 /// Request body of `agents/rename`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct RenameAgentRequest {
+pub struct RenameAgentRequest {
     /// The name of an agent that has run at this site.
     pub old: String,
     /// Its new name.
@@ -20,7 +21,7 @@ pub(crate) struct RenameAgentRequest {
 
 /// Response of `agents/rename`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct RenamedAgent {
+pub struct RenamedAgent {
     /// What the agent is called now.
     pub name: String,
     /// Whether another agent had that name.
@@ -29,7 +30,7 @@ pub(crate) struct RenamedAgent {
 
 /// The ended runs of one agent in one project.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct AgentStats {
+pub struct AgentStats {
     /// Its name, given or generated, or else its project. Outside production, `[env:NAME]` follows. If the response
     /// has it in several projects, the project follows in parentheses.
     pub name: String,
@@ -66,7 +67,7 @@ pub(crate) struct AgentStats {
 
 /// Sums over the runs whose cost is known.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct CostTotals {
+pub struct CostTotals {
     /// Their number.
     pub runs: u64,
     /// The calls of their model.
@@ -107,7 +108,7 @@ impl CostTotals {
 
 /// The runs that ended within one step of a trend.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct CostPoint {
+pub struct CostPoint {
     /// When the step begins.
     pub start: TimeMs,
     #[serde(flatten)]
@@ -116,7 +117,7 @@ pub(crate) struct CostPoint {
 
 /// What a conversation costs with memory and without. Conversations of earlier releases are left out.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct CostComparison {
+pub struct CostComparison {
     /// What `net_dollars` says, or without that, `weighted_tokens`.
     pub verdict: TokenVerdict,
     /// The calls of the agent's model.
@@ -153,7 +154,7 @@ pub(crate) struct CostComparison {
 /// Whether memory saves more than it costs. It is `unknown` until each group has 30 conversations with a cost.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum TokenVerdict {
+pub enum TokenVerdict {
     Unknown,
     Unclear,
     Saves,

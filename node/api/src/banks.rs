@@ -8,14 +8,14 @@ use super::{BankInfo, BankJoinResponse, Shard, ShardedBank};
 /// A request that names only a bank.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct BankRequest {
+pub struct BankRequest {
     /// Bank name or id; the default bank if omitted.
     pub bank: Option<String>,
 }
 
 /// A bank's id and name.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct BankLabel {
+pub struct BankLabel {
     /// Bank id.
     pub bank: String,
     /// The name given by the bank's owner.
@@ -35,7 +35,7 @@ impl From<&folklore_store::storage::bank::BankInfo> for BankLabel {
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "{Q}ForBank")]
-pub(crate) struct ForBank<Q> {
+pub struct ForBank<Q> {
     #[serde(flatten)]
     pub request: Q,
     /// Bank name or id. If omitted, the default bank is preferred, and then a private one.
@@ -52,7 +52,7 @@ impl<Q> From<Q> for ForBank<Q> {
 /// A response, and the bank that was written to.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "{R}InBank")]
-pub(crate) struct InBank<R> {
+pub struct InBank<R> {
     #[serde(flatten)]
     pub response: R,
     // Absent only if the server is not a daemon.
@@ -63,14 +63,14 @@ pub(crate) struct InBank<R> {
 /// Request body of `bank use` and `bank leave`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct NamedBankRequest {
+pub struct NamedBankRequest {
     /// Bank name or id.
     pub bank: String,
 }
 
 /// Response of `bank use` and `bank resolve`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct ResolvedBank {
+pub struct ResolvedBank {
     #[serde(flatten)]
     pub bank: BankLabel,
     /// Whether `bank use` pinned this bank as the default.
@@ -82,7 +82,7 @@ pub(crate) struct ResolvedBank {
 
 /// Response of `bank list`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct BankListResponse {
+pub struct BankListResponse {
     /// The banks on this node.
     pub banks: Vec<BankInfo>,
     /// Ids of the banks that this node only queries. Their counts cover its own part.
@@ -102,7 +102,7 @@ pub(crate) struct BankListResponse {
 /// Request body of `bank join`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct JoinRequest {
+pub struct JoinRequest {
     /// A ticket from `bank invite`, or `OWNER/NAME` of a public bank.
     pub ticket: String,
     /// Do not make the bank the default.
@@ -132,7 +132,7 @@ pub(crate) struct JoinRequest {
 
 /// Response of `bank join`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Joined {
+pub struct Joined {
     #[serde(flatten)]
     pub joined: BankJoinResponse,
     /// What happened to the default bank.
@@ -153,7 +153,7 @@ pub(crate) struct Joined {
 /// The effect of a join on the default bank.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum DefaultChange {
+pub enum DefaultChange {
     /// The joined bank became the default.
     Moved,
     /// It would have, without `keep_default`.
@@ -165,4 +165,4 @@ pub(crate) enum DefaultChange {
 }
 
 /// The name of the local bank, whose lessons never leave their node.
-pub(crate) const LOCAL_BANK: &str = "hooks-local";
+pub const LOCAL_BANK: &str = "hooks-local";

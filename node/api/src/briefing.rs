@@ -7,14 +7,14 @@ use super::{BankLabel, PlaceLabel, TimeMs};
 
 /// Response of `projects`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct ProjectList {
+pub struct ProjectList {
     /// The projects that have a conversation, a team or a pin on this node, most recently active first.
     pub projects: Vec<ProjectActivity>,
 }
 
 /// The use of one project on this node.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct ProjectActivity {
+pub struct ProjectActivity {
     /// Its name, as in the `project:` tag of its lessons.
     pub name: String,
     /// Its stored hook conversations.
@@ -26,7 +26,7 @@ pub(crate) struct ProjectActivity {
 /// Request body of `briefing`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct BriefingRequest {
+pub struct BriefingRequest {
     /// The project's name or git remote.
     pub project: String,
     /// The conversation's first prompt, which adds its best match.
@@ -40,7 +40,7 @@ pub(crate) struct BriefingRequest {
 /// Request body of `briefing/pin`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct PinRequest {
+pub struct PinRequest {
     /// The project's name or git remote.
     pub project: String,
     /// Lesson id or prefix.
@@ -55,7 +55,7 @@ pub(crate) struct PinRequest {
 
 /// Response of `briefing` and `briefing/pin`: what hooks or a gateway give the project's next conversation.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Briefing {
+pub struct Briefing {
     /// The project's name.
     pub project: String,
     /// The agent that it is for.
@@ -85,7 +85,7 @@ pub(crate) struct Briefing {
 
 /// A lesson that is in a briefing, or would be.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct BriefedLesson {
+pub struct BriefedLesson {
     /// Lesson id.
     pub id: String,
     /// Its title. Empty if its text was erased.

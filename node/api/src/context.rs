@@ -10,7 +10,6 @@ use super::{BeginRequest, StepRequest};
 /// Which lessons of the other private banks are eligible. Unless `none`, so are the backed lessons of public banks.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum OtherBanks {
     /// None of them.
     #[default]
@@ -24,7 +23,7 @@ pub enum OtherBanks {
 }
 
 impl OtherBanks {
-    pub(crate) fn reads_private(self) -> bool {
+    pub fn reads_private(self) -> bool {
         matches!(self, Self::Own | Self::All)
     }
 }
@@ -32,7 +31,6 @@ impl OtherBanks {
 /// Request body of `context`. It needs `query` or `candidates`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct ContextRequest {
     /// A task or the raw output of a failed command, up to 2 MiB.
     pub query: String,
@@ -70,7 +68,7 @@ pub struct ContextRequest {
     pub missing: Vec<String>,
     /// What the project uses of an earlier response's `packages`, in the same spelling.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) uses: Vec<String>,
+    pub uses: Vec<String>,
     /// Full ids of lessons that the agent has already seen. No weaker match takes their place.
     pub exclude: Vec<String>,
     /// The requesting run, as `NAME@LEASE`. The lessons are recorded so that they are not relearned from it.
@@ -78,7 +76,7 @@ pub struct ContextRequest {
     pub run: Option<String>,
     /// In place of `run`, a run that is recorded only when it is over. It takes part in trials from now on.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) upcoming_run: Option<UpcomingRun>,
+    pub upcoming_run: Option<UpcomingRun>,
     /// Maximum number of matches for the query, 1 to 100. Defaults to 1, but a run gets what a conversation would.
     pub k: Option<usize>,
     /// Maximum length of the block in characters, at least 200. Defaults to 4,000, and a playbook then comes on top.
@@ -88,7 +86,7 @@ pub struct ContextRequest {
 
 impl ContextRequest {
     /// Asks for the lessons of a step that has just been recorded.
-    pub(crate) fn for_step(StepRequest { run, action, observation, .. }: &StepRequest) -> Self {
+    pub fn for_step(StepRequest { run, action, observation, .. }: &StepRequest) -> Self {
         Self { run: Some(run.clone()), action: Some(action.clone()), query: observation.clone(), ..Self::default() }
     }
 }
@@ -96,7 +94,7 @@ impl ContextRequest {
 /// The `begin` that will record a run. Its caller then declares the run's lessons as `candidates`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct UpcomingRun {
+pub struct UpcomingRun {
     /// Its `Idempotency-Key` header.
     pub key: String,
     /// Its body, without `system_prompt` and `tools`.
@@ -112,12 +110,11 @@ pub(crate) struct UpcomingRun {
 
 /// Response of `context`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct ContextResponse {
     /// Whether `upcoming_run` may get precedents or parts of a playbook with its `system_prompt`. Ask again with that
     /// and `examples_only`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) wants_prompt: bool,
+    pub wants_prompt: bool,
     /// The quoted block for the prompt. Empty if no lesson applies.
     pub text: String,
     /// Ids of the lessons in the block.
@@ -135,7 +132,7 @@ pub struct ContextResponse {
     pub needs: Vec<String>,
     /// Packages, as in `pypi:httpx >=0.28`, whose lessons were left out until the caller names them in `uses`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) packages: Vec<String>,
+    pub packages: Vec<String>,
     /// By lesson id, the names in a lesson that its author's checkout had, such as `path:db/seed.sh`. The other kinds
     /// are `script`, `make`, `just` and `identifier`. A lesson may be outdated if the caller's checkout lacks one.
     /// `scope` names a file or folder that the lesson is limited to, and which need never have existed.

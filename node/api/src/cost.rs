@@ -1,6 +1,6 @@
 //! Types for what a run has cost: its turns, its time and its tokens.
 
-pub(crate) use folklore_formats::usage::{TokenUsage, UsageByModel};
+pub(crate) use folklore_formats::usage::UsageByModel;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -8,7 +8,7 @@ use super::TimeMs;
 
 /// What a run has cost so far, with its subagents.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct RunCost {
+pub struct RunCost {
     /// The calls of its model. If none was reported, they are inferred from its prompts and steps.
     pub turns: u32,
     /// The calls of its tools. A script's calls count, and the script does not. 0 if an earlier release measured it.
@@ -28,7 +28,7 @@ pub(crate) struct RunCost {
 
 /// One call of a run's model.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct ModelTurn {
+pub struct ModelTurn {
     /// The number of steps before it.
     #[serde(default)]
     pub after_step: u32,

@@ -8,7 +8,7 @@ use super::KnownFix;
 /// Request body of `cure`. With neither `error` nor `lesson`, it asks for the errors that recurred most.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct CureRequest {
+pub struct CureRequest {
     /// An error's text, or words from a known error.
     pub error: Option<String>,
     /// The tag of `error`, as `stats` gives it.
@@ -23,14 +23,14 @@ pub(crate) struct CureRequest {
 
 /// Response of `cure`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Cures {
+pub struct Cures {
     /// Exactly one for a given error or lesson. Otherwise up to 10, the most frequent first.
     pub cures: Vec<Cure>,
 }
 
 /// Two ways to stop an error from recurring. Neither has been applied.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Cure {
+pub struct Cure {
     /// The error, redacted, or the condition of a lesson that names none. Untrusted.
     pub error: String,
     /// A lower bound of how often it occurred. 0 if that is unknown.

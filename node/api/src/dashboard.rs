@@ -9,19 +9,19 @@ use serde::{Deserialize, Serialize};
 use super::{GivenPrecedent, ModelTurn, RunCost, RunSummary, Span, TimeMs, TokenScope, schema};
 
 /// Runs or steps per page.
-pub(crate) const RUN_PAGE: usize = 25;
+pub const RUN_PAGE: usize = 25;
 
 /// Request body of `ui/link`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct LoginLinkRequest {
+pub struct LoginLinkRequest {
     /// When the session ends, counted from now. Defaults to 12 hours; at most 30 days.
     pub expires_in_seconds: Option<NonZeroU64>,
 }
 
 /// Response of `ui/link`.
 #[derive(Serialize, Deserialize, JsonSchema)]
-pub(crate) struct LoginLink {
+pub struct LoginLink {
     /// A bearer token that is valid for one call of `ui/login`.
     pub code: String,
     /// When the code expires.
@@ -30,7 +30,7 @@ pub(crate) struct LoginLink {
 
 /// Response of `ui/login`.
 #[derive(Serialize, Deserialize, JsonSchema)]
-pub(crate) struct DashboardSession {
+pub struct DashboardSession {
     /// The session's bearer token.
     pub token: String,
     /// When the session ends.
@@ -44,12 +44,12 @@ pub(crate) struct DashboardSession {
 /// An object without fields.
 #[derive(Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Empty {}
+pub struct Empty {}
 
 /// Request body of `runs/recent`.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct RecentRunsRequest {
+pub struct RecentRunsRequest {
     /// Bank name or id. Defaults to all banks.
     pub bank: Option<String>,
     /// List finished runs instead of active ones.
@@ -94,7 +94,7 @@ pub(crate) struct RecentRunsRequest {
 /// measured, or that lack a price, come last.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum RunOrder {
+pub enum RunOrder {
     #[default]
     Latest,
     Turns,
@@ -106,7 +106,7 @@ pub(crate) enum RunOrder {
 
 /// Response of `runs/recent`.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct RecentRuns {
+pub struct RecentRuns {
     /// Up to 25 runs, in the requested order.
     pub runs: Vec<RunSummary>,
     /// The scores of those that have one, by id.
@@ -141,7 +141,7 @@ pub(crate) struct RecentRuns {
 /// Request body of `runs/show`.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct ShowRunRequest {
+pub struct ShowRunRequest {
     /// The run's id, as listed by `runs` or `show/sources`.
     pub id: String,
     /// Number of steps to skip.
@@ -151,7 +151,7 @@ pub(crate) struct ShowRunRequest {
 
 /// Response of `runs/show`. All text is redacted and untrusted.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct RunDetail {
+pub struct RunDetail {
     /// The run, with its whole task.
     pub run: RunSummary,
     /// Up to 25 steps, in order.
@@ -213,7 +213,7 @@ pub(crate) struct RunDetail {
 
 /// How a run's answer differs from the right one, after redaction.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct AnswerComparison {
+pub struct AnswerComparison {
     /// Whether the right answer has JSON. That is compared without its layout, its order of keys and any code fence.
     pub json: bool,
     /// Whether nothing differs.
@@ -224,7 +224,7 @@ pub(crate) struct AnswerComparison {
 
 /// An example on a run's page.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct RunExample {
+pub struct RunExample {
     /// Its id as a lesson.
     pub id: String,
     /// The task, or the latest prompt before a step.
@@ -235,7 +235,7 @@ pub(crate) struct RunExample {
 
 /// A run's grade, apart from its outcome.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct GradeDetail {
+pub struct GradeDetail {
     /// The grader's score.
     pub score: Option<f64>,
     /// The judge's explanation.
@@ -250,7 +250,7 @@ pub(crate) struct GradeDetail {
 
 /// A step, with the middle of long texts cut out.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct StepDetail {
+pub struct StepDetail {
     /// Step number, starting at 1.
     pub n: usize,
     /// The agent's reasoning.

@@ -13,7 +13,7 @@ const CHANCE_WORDS: usize = 2;
 
 /// A piece of two compared texts. Without the `added` pieces they are the old text, without the `removed` ones the new.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Span {
+pub struct Span {
     /// Which texts have it.
     pub op: SpanOp,
     /// The words, with their spaces and line breaks. Untrusted.
@@ -23,7 +23,7 @@ pub(crate) struct Span {
 /// Whether both texts have a piece, only the old one, or only the new one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum SpanOp {
+pub enum SpanOp {
     Same,
     Removed,
     Added,

@@ -6,14 +6,14 @@ use serde::{Deserialize, Serialize};
 use super::{RunSummary, StepDetail, SupersedeResponse, TimeMs};
 
 /// The agent's name in the evidence of lessons and runs that came through MCP.
-pub(crate) const MCP_AGENT: &str = "mcp";
+pub const MCP_AGENT: &str = "mcp";
 /// The agent's name in the evidence of a lesson that an agent taught with the command line.
-pub(crate) const SHELL_AGENT: &str = "shell";
+pub const SHELL_AGENT: &str = "shell";
 
 /// Request body of `episodes/request`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct LessonRequest {
+pub struct LessonRequest {
     /// The open run, as `NAME@LEASE`.
     pub run: String,
     /// The project's name or git remote.
@@ -22,7 +22,7 @@ pub(crate) struct LessonRequest {
 
 /// Response of `episodes/request`.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct LessonRequestResponse {
+pub struct LessonRequestResponse {
     /// The id to pass to `teach`. Null if the run's last step calls for no lesson.
     pub episode: Option<String>,
     /// The request, for the agent's model.
@@ -32,7 +32,7 @@ pub(crate) struct LessonRequestResponse {
 /// Request body of `episodes`.
 #[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct EpisodesRequest {
+pub struct EpisodesRequest {
     /// Name or id of the bank that would get the lessons. Defaults to all banks.
     pub bank: Option<String>,
     /// Number of episodes to skip.
@@ -41,7 +41,7 @@ pub(crate) struct EpisodesRequest {
 
 /// Response of `episodes`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct EpisodeList {
+pub struct EpisodeList {
     /// Up to 25 episodes that await a lesson: one for each error, most frequent first, then the user's statements.
     pub episodes: Vec<EpisodeView>,
     /// Total number of such episodes.
@@ -50,7 +50,7 @@ pub(crate) struct EpisodeList {
 
 /// The steps that a lesson can be written about. All text is redacted and untrusted.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct EpisodeView {
+pub struct EpisodeView {
     /// Episode id.
     pub id: String,
     /// The project's name.
@@ -76,7 +76,7 @@ pub(crate) struct EpisodeView {
 /// Request body of `episodes/close`.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct CloseEpisodeRequest {
+pub struct CloseEpisodeRequest {
     /// Episode id.
     pub id: String,
     /// A person's lesson, of up to 1,000 characters. Without one, the episode is dismissed.
@@ -85,7 +85,7 @@ pub(crate) struct CloseEpisodeRequest {
 
 /// Response of `episodes/close`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct ClosedEpisode {
+pub struct ClosedEpisode {
     /// The stored lesson. Null if the episode was dismissed.
     pub taught: Option<SupersedeResponse>,
 }
@@ -93,14 +93,14 @@ pub(crate) struct ClosedEpisode {
 /// Request body of `show/sources`.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct SourcesRequest {
+pub struct SourcesRequest {
     /// Lesson id or prefix.
     pub id: String,
 }
 
 /// Response of `show/sources`: what this node still has of a lesson's origin.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct LessonSources {
+pub struct LessonSources {
     /// Up to 25 runs and conversations, latest first. The times of an imported run are zero.
     pub runs: Vec<RunSummary>,
     /// The ids of those that a rule does not rest on. Its writer has read them beside others, or a later grade took

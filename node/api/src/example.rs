@@ -1,12 +1,12 @@
 //! Why a grade or a row of a table has made no example.
 
-pub(crate) const EXAMPLES_OFF: &str =
+pub const EXAMPLES_OFF: &str =
     "the bank keeps no examples: its owner can run 'folklore bank policy --customer-data no --examples on'";
-pub(crate) const EXAMPLES_NEED_DECLARATION: &str =
+pub const EXAMPLES_NEED_DECLARATION: &str =
     "examples share your users' text with every member, so they need a private bank and --customer-data no";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum NoExample {
+pub enum NoExample {
     Off,
     Empty,
     LongAnswer,

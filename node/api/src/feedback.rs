@@ -10,7 +10,7 @@ use super::short_id;
 /// Request body of `feedback`: one conversation's report on up to 256 lessons, each named by its id or a prefix.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct FeedbackRequest {
+pub struct FeedbackRequest {
     /// The lessons that helped.
     #[serde(default)]
     pub helped: Vec<String>,
@@ -30,7 +30,7 @@ pub(crate) struct FeedbackRequest {
 
 /// Response of `feedback`.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct FeedbackResponse {
+pub struct FeedbackResponse {
     /// The number of lessons that were counted, for each verdict.
     pub counted: ReportCounts,
     /// Ids of the lessons that were not counted, because their bank is public, this node may not write to it, or they
@@ -59,7 +59,7 @@ impl FeedbackResponse {
 
 /// What one conversation says about one lesson.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum ReportVerdict {
+pub enum ReportVerdict {
     Helped,
     Irrelevant,
     Wrong,
@@ -68,7 +68,7 @@ pub(crate) enum ReportVerdict {
 /// Numbers of reports, by verdict.
 // Records store this type, so its fields and their order are fixed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct ReportCounts {
+pub struct ReportCounts {
     pub helped: u32,
     pub irrelevant: u32,
     pub wrong: u32,
@@ -92,7 +92,7 @@ impl ReportCounts {
         }
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         *self == Self::default()
     }
 }

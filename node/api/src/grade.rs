@@ -7,13 +7,14 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, de::Error};
 use serde_json::{Map, Value};
 
-use super::{ApiError, ApiResult, EndRequest, EndResponse, InBank, checked_correction, schema, supersede::take_field};
+use super::{ApiError, ApiResult, EndRequest, EndResponse, InBank, schema, supersede::take_field};
+use crate::correction::checked_correction;
 
 /// Introduces the expected answer in a correction. Kept runs have it, so never reword it.
-pub(crate) const EXPECTED_ANSWER: &str = "The expected answer is: ";
+pub const EXPECTED_ANSWER: &str = "The expected answer is: ";
 
 /// The words for each outcome, its own name first.
-pub(crate) fn outcome_words() -> [(Outcome, Vec<&'static str>); 4] {
+pub fn outcome_words() -> [(Outcome, Vec<&'static str>); 4] {
     [
         (Outcome::Success, verdict_words(true).collect()),
         (Outcome::Failure, verdict_words(false).collect()),
@@ -24,7 +25,7 @@ pub(crate) fn outcome_words() -> [(Outcome, Vec<&'static str>); 4] {
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Grade {
+pub struct Grade {
     /// The run's outcome, or whether it has passed. With `unknown`, a run keeps the outcome that it has, and only
     /// lessons that need no label are extracted.
     #[serde(default = "unknown", deserialize_with = "read_outcome")]
@@ -92,7 +93,7 @@ fn with_expected(correction: &str, expected: &str) -> String {
 
 impl Grade {
     /// Whether it only ends its run.
-    pub(crate) fn is_plain_end(&self) -> bool {
+    pub fn is_plain_end(&self) -> bool {
         self.known_outcome().is_none() && !self.teaches() && !self.replaces_corrections()
     }
 
@@ -106,7 +107,7 @@ impl Grade {
     }
 
     /// Whether it says that something went wrong, or what would have been right.
-    pub(crate) fn teaches(&self) -> bool {
+    pub fn teaches(&self) -> bool {
         matches!(self.outcome, Outcome::Failure | Outcome::Partial)
             || self.correction.is_some()
             || self.expected.is_some()
@@ -193,7 +194,7 @@ impl Grade {
 }
 
 /// Whether two scores are equal, apart from the last digits, which a round trip through JSON may change.
-pub(crate) fn is_same_score(one: Option<f64>, other: Option<f64>) -> bool {
+pub fn is_same_score(one: Option<f64>, other: Option<f64>) -> bool {
     match (one, other) {
         (Some(one), Some(other)) => (one - other).abs() <= 1e-12 * one.abs(),
         _ => one.is_none() && other.is_none(),
@@ -201,7 +202,7 @@ pub(crate) fn is_same_score(one: Option<f64>, other: Option<f64>) -> bool {
 }
 
 /// A label may be a number or a Boolean, and a structured answer any JSON.
-pub(crate) fn read_expected<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {
+pub fn read_expected<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {
     Ok(match Value::deserialize(deserializer)? {
         Value::Null => None,
         Value::String(text) => Some(text),
@@ -214,13 +215,13 @@ fn unknown() -> Outcome {
 }
 
 /// Reads one of [`outcome_words`], in any letter case.
-pub(crate) fn parse_outcome(text: &str) -> Option<Outcome> {
+pub fn parse_outcome(text: &str) -> Option<Outcome> {
     let text = text.to_ascii_lowercase();
     outcome_words().iter().find(|(_, words)| words.contains(&text.as_str())).map(|(outcome, _)| *outcome)
 }
 
 /// Reads a word, a Boolean or null.
-pub(crate) fn read_outcome<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Outcome, D::Error> {
+pub fn read_outcome<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Outcome, D::Error> {
     let outcome = match Value::deserialize(deserializer)? {
         Value::Null => Some(Outcome::Unknown),
         Value::Bool(true) => Some(Outcome::Success),
@@ -236,7 +237,7 @@ pub(crate) fn read_outcome<'de, D: Deserializer<'de>>(deserializer: D) -> Result
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "Map<String, Value>")]
 #[schemars(!try_from, deny_unknown_fields, rename = "EndRequest")]
-pub(crate) struct GradeRequest {
+pub struct GradeRequest {
     /// The run's handle as `NAME@LEASE`, its name, its listed id, its digest, or the id of its trace. It may have
     /// ended, and another member of a private bank may have it.
     pub run: String,
@@ -276,7 +277,7 @@ impl TryFrom<Map<String, Value>> for GradeRequest {
 /// Response of `end`, and the bank that was written to.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "EndResponseInBank")]
-pub(crate) struct Graded {
+pub struct Graded {
     #[serde(flatten)]
     pub ended: InBank<EndResponse>,
     /// Name or id of the member that has the run and has stored the grade. Absent if that is this node.

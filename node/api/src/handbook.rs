@@ -10,19 +10,19 @@ use super::{
 };
 
 /// The runs that can be requested for each version. No version is linked to as many.
-pub(crate) const MAX_SOURCE_RUNS: usize = 1_000;
+pub const MAX_SOURCE_RUNS: usize = 1_000;
 
 /// Request body of `handbooks`.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct HandbooksRequest {
+pub struct HandbooksRequest {
     /// Bank name or id. Defaults to the default bank and all private ones.
     pub bank: Option<String>,
 }
 
 /// Response of `handbooks`.
 #[derive(Debug, Default, Serialize, JsonSchema)]
-pub(crate) struct HandbookList {
+pub struct HandbookList {
     /// Whether the named or default bank is a fleet's.
     pub fleet: bool,
     /// The projects that have lessons from any site, or graded runs on this node. The default bank's come first.
@@ -33,7 +33,7 @@ pub(crate) struct HandbookList {
 
 /// A project in one bank, with this node's graded runs.
 #[derive(Debug, Serialize, JsonSchema)]
-pub(crate) struct HandbookSummary {
+pub struct HandbookSummary {
     /// Empty for the lessons and runs without a project.
     pub name: String,
     /// Its name in production.
@@ -51,7 +51,7 @@ pub(crate) struct HandbookSummary {
 /// Request body of `handbook`.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct HandbookRequest {
+pub struct HandbookRequest {
     /// The project's name or git remote. Empty for the lessons and runs without a project.
     pub project: String,
     /// Bank name or id. Defaults to the default bank.
@@ -65,7 +65,7 @@ pub(crate) struct HandbookRequest {
 
 /// Response of `handbook`.
 #[derive(Debug, Serialize, JsonSchema)]
-pub(crate) struct Handbook {
+pub struct Handbook {
     /// The project's name.
     pub project: String,
     /// The environment that its name ends with. Null for production.
@@ -99,7 +99,7 @@ pub(crate) struct Handbook {
 
 /// One agent's playbook at this site.
 #[derive(Debug, Serialize, JsonSchema)]
-pub(crate) struct Playbook {
+pub struct Playbook {
     /// The agent's tag. Null if its runs name no system prompt and no tools.
     pub agent: Option<String>,
     /// The agent's name, given or generated.
@@ -122,7 +122,7 @@ pub(crate) struct Playbook {
 
 /// The parts of a playbook that belong to some tools or to a host.
 #[derive(Debug, Serialize, JsonSchema)]
-pub(crate) struct PlaceParts {
+pub struct PlaceParts {
     /// The place's id.
     pub id: String,
     /// The lessons that a run gets there, in that order.
@@ -135,7 +135,7 @@ pub(crate) struct PlaceParts {
 
 /// One lesson of a playbook.
 #[derive(Debug, Serialize, JsonSchema)]
-pub(crate) struct PlaybookSection {
+pub struct PlaybookSection {
     /// Lesson id.
     pub id: String,
     /// Its heading.
@@ -162,7 +162,7 @@ pub(crate) struct PlaybookSection {
 
 /// Lines of a playbook that wait in `review`, because they have words that may be private.
 #[derive(Debug, Clone, Serialize, JsonSchema)]
-pub(crate) struct WaitingLines {
+pub struct WaitingLines {
     /// The id that `review` gives.
     pub id: String,
     /// The heading under which they were written.
@@ -177,7 +177,7 @@ pub(crate) struct WaitingLines {
 
 /// A current lesson in full.
 #[derive(Debug, Serialize, JsonSchema)]
-pub(crate) struct HandbookRule {
+pub struct HandbookRule {
     /// Lesson id.
     pub id: String,
     /// Its title.
@@ -222,7 +222,7 @@ pub(crate) struct HandbookRule {
 
 /// Who made a change.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Writing {
+pub struct Writing {
     /// The time, by that site's clock.
     pub at: TimeMs,
     /// The node that signed it.
@@ -236,7 +236,7 @@ pub(crate) struct Writing {
 /// What made a change. `folklore` stands for its built-in rules, the extractor.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum WriterKind {
+pub enum WriterKind {
     Person,
     Model,
     Agent,
@@ -263,7 +263,7 @@ impl WriterKind {
 
 /// Graded runs over time.
 #[derive(Debug, Default, Serialize, JsonSchema)]
-pub(crate) struct PassRateTrend {
+pub struct PassRateTrend {
     #[serde(flatten)]
     pub counts: GradeCounts,
     /// The time between two points, from a second to a day. 0 if there are none.
@@ -274,7 +274,7 @@ pub(crate) struct PassRateTrend {
 
 /// The changes within one step of a trend.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct ChangeMark {
+pub struct ChangeMark {
     /// When the step begins.
     pub at: TimeMs,
     /// Their number.
@@ -283,7 +283,7 @@ pub(crate) struct ChangeMark {
 
 /// The writing or the removal of one version.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct RuleChange {
+pub struct RuleChange {
     /// The version's lesson id.
     pub id: String,
     /// Its title. Empty if it is `erased`.
@@ -318,7 +318,7 @@ pub(crate) struct RuleChange {
 /// What a change did to a rule.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum RuleChangeKind {
+pub enum RuleChangeKind {
     Added,
     Rewritten,
     Merged,
@@ -329,7 +329,7 @@ pub(crate) enum RuleChangeKind {
 /// Whether this node's agents get a version, will once a person agrees, or no longer do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum VersionStatus {
+pub enum VersionStatus {
     Current,
     Waiting,
     Past,
@@ -338,7 +338,7 @@ pub(crate) enum VersionStatus {
 /// Request body of `show/history`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct RuleHistoryRequest {
+pub struct RuleHistoryRequest {
     /// Id or prefix of any version.
     pub id: String,
     /// Bank name or id, if several hold the lesson.
@@ -353,7 +353,7 @@ pub(crate) struct RuleHistoryRequest {
 
 /// Response of `show/history`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct RuleHistory {
+pub struct RuleHistory {
     /// The rule's stable id, which is that of its first version. A merge continues the first rule that it names.
     pub rule: String,
     /// Empty if the rule has no project.
@@ -368,7 +368,7 @@ pub(crate) struct RuleHistory {
 
 /// A change with the runs behind it.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct SourcedChange {
+pub struct SourcedChange {
     #[serde(flatten)]
     pub change: RuleChange,
     /// This node's runs that support the version. The latest failures that its writer read come first. Null without
@@ -380,7 +380,7 @@ pub(crate) struct SourcedChange {
 
 /// A run behind a version. Long texts are cut, and `runs/show` has them whole.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct SourceRun {
+pub struct SourceRun {
     /// The id for `runs/show`.
     pub id: String,
     /// The start of its task.

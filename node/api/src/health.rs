@@ -9,7 +9,7 @@ use super::{RouteKind, ShardHealth, TimeMs};
 
 /// Response of `health`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct NetworkHealth {
+pub struct NetworkHealth {
     /// This node's id.
     pub node: String,
     /// Every bank that can be shared.
@@ -23,7 +23,7 @@ pub(crate) struct NetworkHealth {
 
 /// What a node has lost or delayed.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct LoadHealth {
+pub struct LoadHealth {
     /// The events that hooks and gateways could not deliver or queue, by cause. A count returns to 0 after a day without
     /// a drop.
     pub dropped_events: BTreeMap<String, Incidents>,
@@ -42,7 +42,7 @@ pub(crate) struct LoadHealth {
 /// The work that the node's model does not get to.
 #[derive(Debug, Default, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
-pub(crate) struct ModelLoad {
+pub struct ModelLoad {
     /// The routine jobs that were dropped because the queue was full. The count returns to 0 after a day without a drop.
     pub dropped_jobs: Incidents,
     /// The corrections that are kept on disk until the queue, which is full of corrections, has room.
@@ -117,7 +117,7 @@ impl ModelLoad {
 
 /// How often something has happened.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Incidents {
+pub struct Incidents {
     /// The number of times.
     pub count: u64,
     /// The latest time. Null if the count is 0.
@@ -127,7 +127,7 @@ pub(crate) struct Incidents {
 /// How well a bank is replicating.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum BankState {
+pub enum BankState {
     /// No other replica is known, or expected to be online.
     Alone,
     /// A connected replica, or else the mailbox, recently had nothing that this node lacks.
@@ -159,7 +159,7 @@ impl BankState {
 
 /// One bank as this node sees it. The counts leave out query-only peers.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct BankHealth {
+pub struct BankHealth {
     /// Bank id in hex.
     pub id: String,
     /// The name given by the bank's owner.
@@ -220,7 +220,7 @@ impl BankHealth {
 /// Whether and how this node reaches a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum MemberState {
+pub enum MemberState {
     /// It vanished together with others, as in a partition.
     CutOff,
     /// It should be always on, and vanished alone.
@@ -268,7 +268,7 @@ impl MemberState {
 
 /// Another full member of a bank.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct MemberHealth {
+pub struct MemberHealth {
     /// Node id.
     pub id: String,
     /// The name under which it enrolled or was invited, or else `host`.
@@ -298,7 +298,7 @@ impl MemberHealth {
 
 /// One peer of a bank.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct PeerHealth {
+pub struct PeerHealth {
     /// Node id.
     pub id: String,
     /// Whether the peer is connected and shares the bank.

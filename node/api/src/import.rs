@@ -14,7 +14,7 @@ pub const MAX_REPLACED: usize = 1_000;
 /// Request body of `import`.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct ImportRequest {
+pub struct ImportRequest {
     /// Absolute paths of files or directories, readable by the daemon.
     pub paths: Vec<PathBuf>,
     /// Format name. Detected from the content by default.
@@ -60,7 +60,6 @@ pub(crate) struct ImportRequest {
 /// `import/private`: learns from files. The lessons are shared as usual, but no peer can fetch the runs.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct PrivateImportRequest {
     /// Absolute paths of files or directories.
     pub paths: Vec<PathBuf>,
@@ -76,7 +75,7 @@ pub struct PrivateImportRequest {
 
 impl PrivateImportRequest {
     /// The ordinary import of the same files.
-    pub(crate) fn to_import(&self) -> ImportRequest {
+    pub fn to_import(&self) -> ImportRequest {
         ImportRequest {
             paths: self.paths.clone(),
             format: None,

@@ -7,7 +7,7 @@ use super::{BankLabel, TimeMs};
 
 /// An import that added something.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct PastImport {
+pub struct PastImport {
     /// Its number on this node.
     pub id: u64,
     /// When it began.
@@ -25,7 +25,7 @@ pub(crate) struct PastImport {
 
 /// The cases that an import has kept from the writer, and how its rules have fared on them.
 #[derive(Debug, Default, Clone, Copy, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct HeldOutCases {
+pub struct HeldOutCases {
     /// Their number.
     pub cases: u64,
     /// Those that one of its rules has decided. It is 0 while the test waits or has failed, and if there is no rule.
@@ -36,7 +36,7 @@ pub(crate) struct HeldOutCases {
 
 /// Response of `imports`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct ImportHistory {
+pub struct ImportHistory {
     /// The latest 50 imports, newest first.
     pub imports: Vec<PastImport>,
 }
@@ -44,7 +44,7 @@ pub(crate) struct ImportHistory {
 /// Request body of `import/undo`.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct UndoRequest {
+pub struct UndoRequest {
     /// The import's number. Defaults to the latest one that is not undone.
     pub id: Option<u64>,
     /// Consider only imports into the bank of this name or id.
@@ -53,7 +53,7 @@ pub(crate) struct UndoRequest {
 
 /// Response of `import/undo`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct UndoneImport {
+pub struct UndoneImport {
     /// The import.
     pub import: PastImport,
     /// Number of lessons withdrawn.

@@ -1,6 +1,6 @@
 //! What an import reports besides its results and errors.
 
-pub use folklore_formats::{ImportNote, ImportNotes, NoteKind};
+pub(crate) use folklore_formats::ImportNotes;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -8,7 +8,6 @@ use super::{ImportEvent, ImportResponse};
 
 /// The totals of an import, with its notes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct ImportReport {
     /// The totals.
     #[serde(flatten)]
@@ -20,7 +19,7 @@ pub struct ImportReport {
 
 /// One line of an import's event stream.
 #[derive(Serialize, JsonSchema)]
-pub(crate) struct ImportLine {
+pub struct ImportLine {
     #[serde(flatten)]
     pub event: ImportEvent,
     /// Only with `done`: input that was passed over, only partly understood, or continued.

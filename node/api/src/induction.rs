@@ -207,7 +207,7 @@ pub struct JobSubject {
 
 /// Response of `jobs`.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct JobsResponse {
+pub struct JobsResponse {
     /// The jobs, oldest first.
     pub jobs: Vec<JobView>,
     /// Number of waiting or running jobs.
@@ -226,7 +226,7 @@ pub(crate) struct JobsResponse {
 }
 
 /// In place of a job's id, the scored tasks that are held for further attempts.
-pub(crate) const HELD_TASKS: &str = "attempts";
+pub const HELD_TASKS: &str = "attempts";
 
 /// Request body of `jobs/retry` and `jobs/drop`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

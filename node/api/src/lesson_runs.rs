@@ -6,12 +6,12 @@ use serde::{Deserialize, Serialize};
 use super::{Author, TimeMs};
 
 /// The lessons that [`PeerLessons`] lists.
-pub(crate) const MAX_PEER_LESSONS: usize = 200;
+pub const MAX_PEER_LESSONS: usize = 200;
 
 /// This site's ended runs that got a lesson, among its latest 50,000. A run may have passed or failed for another
 /// reason, so these counts are no trial.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct LessonRuns {
+pub struct LessonRuns {
     /// The runs that got it, in its own environment.
     pub given: RunOutcomes,
     /// Those that have called it, if it is a routine.
@@ -24,7 +24,7 @@ pub(crate) struct LessonRuns {
 
 /// Some runs, and their grades.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct RunOutcomes {
+pub struct RunOutcomes {
     /// All of them.
     pub runs: u64,
     /// Those that have an outcome.
@@ -36,7 +36,7 @@ pub(crate) struct RunOutcomes {
 /// What a run has done with a lesson.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum LessonUseKind {
+pub enum LessonUseKind {
     /// It got the lesson.
     #[default]
     Given,
@@ -48,7 +48,7 @@ pub(crate) enum LessonUseKind {
 
 /// A step whose script names one of the run's routines.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct RoutineStep {
+pub struct RoutineStep {
     /// The routine's id.
     pub routine: String,
     /// The number of the step.
@@ -60,7 +60,7 @@ pub(crate) struct RoutineStep {
 /// Request body of `bank/member`.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct PeerLessonsRequest {
+pub struct PeerLessonsRequest {
     /// Bank name or id. Defaults to the default bank.
     pub bank: Option<String>,
     /// The member's node id.
@@ -69,7 +69,7 @@ pub(crate) struct PeerLessonsRequest {
 
 /// Response of `bank/member`: the lessons that a member was the first to teach, and their use at this site.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct PeerLessons {
+pub struct PeerLessons {
     /// The member. Its name may be one that it chose itself.
     pub site: Author,
     /// Its lessons that are no routines, with the parts of playbooks.
@@ -86,7 +86,7 @@ pub(crate) struct PeerLessons {
 
 /// Some lessons of one member.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct LessonGroup {
+pub struct LessonGroup {
     /// How many are current.
     pub current: u64,
     /// The runs that got any of them, or a version that is no longer current. Each run counts once.
@@ -95,7 +95,7 @@ pub(crate) struct LessonGroup {
 
 /// One lesson of a member.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct PeerLesson {
+pub struct PeerLesson {
     /// Lesson id.
     pub id: String,
     /// Its title. Untrusted.
@@ -114,7 +114,7 @@ pub(crate) struct PeerLesson {
 
 /// A mistake that a lesson fixes.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct FixedMistake {
+pub struct FixedMistake {
     /// Its id in `mistakes`.
     pub id: String,
     /// What the agent does wrong. Untrusted.

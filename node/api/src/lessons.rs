@@ -1,6 +1,6 @@
 //! Types for teaching, showing, listing, rating, withdrawing and forgetting lessons.
 
-pub use folklore_protocol::State as LessonState;
+pub(crate) use folklore_protocol::State as LessonState;
 use folklore_protocol::{LessonDraft, LessonKind, Outcome, Verdict};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -148,7 +148,7 @@ pub struct TeachResponse {
 /// Request body of `show`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct ShowRequest {
+pub struct ShowRequest {
     /// Lesson id or prefix.
     pub id: String,
     /// Maximum number of claims, up to a [limit](super::MAX_CLAIMS_LIMIT).
@@ -310,7 +310,7 @@ pub struct WithdrawRequest {
 
 /// Response of `forget`.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct ForgetResponse {
+pub struct ForgetResponse {
     /// The full lesson id.
     pub id: String,
     /// Whether stored text was erased. A tombstone is recorded either way.
@@ -334,7 +334,7 @@ pub(crate) struct ForgetResponse {
 /// Request body of `forget`, which may concern all members.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct ForgetRequest {
+pub struct ForgetRequest {
     /// Lesson id or prefix.
     pub id: String,
     /// Also withdraw the lesson in each bank that has it, and ask the members to erase it. Only its author or a curator
@@ -345,7 +345,7 @@ pub(crate) struct ForgetRequest {
 
 /// A lesson that gives the same advice as a forgotten one in the same project, or another version of it.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct ForgottenCopy {
+pub struct ForgottenCopy {
     /// The full lesson id.
     pub id: String,
     /// Whether it was replaced, rather than a copy.
@@ -359,7 +359,7 @@ pub(crate) struct ForgottenCopy {
 
 /// The effect of `forget` with `everywhere` in one bank.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct BankErasure {
+pub struct BankErasure {
     #[serde(flatten)]
     pub bank: super::BankLabel,
     /// Whether members erase the lesson when they learn of the request.
@@ -390,6 +390,6 @@ pub struct StandingResponse {
 }
 
 /// A prefix of a lesson id that `show`, `rate` and `withdraw` accept.
-pub(crate) fn short_id(id: &str) -> &str {
+pub fn short_id(id: &str) -> &str {
     id.get(..super::SHORT_ID_CHARS).unwrap_or(id)
 }

@@ -1,18 +1,18 @@
 //! Types for browsing, editing and removing lessons.
 
-use folklore_protocol::LessonKind;
+use folklore_protocol::{LessonKind, State as LessonState};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{BankLabel, DEFAULT_LIST_LIMIT, LessonState, LessonSummary, SupersedeResponse, TimeMs, schema};
+use super::{BankLabel, DEFAULT_LIST_LIMIT, LessonSummary, SupersedeResponse, TimeMs, schema};
 
 /// The lessons of each bank that one request searches, in order of arrival.
-pub(crate) const LESSON_WINDOW: usize = 5_000;
+pub const LESSON_WINDOW: usize = 5_000;
 
 /// Request body of `lessons`. Filters apply to each copy, before copies are folded.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct LessonQuery {
+pub struct LessonQuery {
     /// Bank name or id. Defaults to all banks.
     pub bank: Option<String>,
     /// Filter by kind.
@@ -105,7 +105,7 @@ impl LessonQuery {
 /// The order of a listing. Ties are broken by date, newest first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum LessonOrder {
+pub enum LessonOrder {
     Newest,
     Oldest,
     /// Most often given first, at all sites together.
@@ -122,7 +122,7 @@ pub(crate) enum LessonOrder {
 
 /// Response of `lessons`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct LessonPage {
+pub struct LessonPage {
     /// The lessons on this page.
     pub lessons: Vec<ListedLesson>,
     /// Number of matching lessons in the window. Copies count once.
@@ -139,7 +139,7 @@ pub(crate) struct LessonPage {
 
 /// A lesson that stands for all its copies.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct ListedLesson {
+pub struct ListedLesson {
     #[serde(flatten)]
     pub summary: LessonSummary,
     #[serde(flatten)]
@@ -189,7 +189,7 @@ pub(crate) struct ListedLesson {
 
 /// A member of a bank.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Author {
+pub struct Author {
     /// The name under which it joined the team or was invited, if any. In `lessons` and in a trail, it may be the name
     /// that the node announces. Untrusted.
     pub name: Option<String>,
@@ -202,7 +202,7 @@ pub(crate) struct Author {
 /// Request body of `lessons/remove`.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct RemoveLessonsRequest {
+pub struct RemoveLessonsRequest {
     /// Lesson ids or prefixes. If one is unknown, nothing is removed.
     #[schemars(length(min = 1, max = super::MAX_LIST_LIMIT))]
     pub ids: Vec<String>,
@@ -220,7 +220,7 @@ pub(crate) struct RemoveLessonsRequest {
 
 /// Response of `lessons/remove`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct RemovedLessons {
+pub struct RemovedLessons {
     /// One entry for each lesson and bank.
     pub removed: Vec<RemovedLesson>,
     /// Where an erased text may remain on this node's disk, and the copies that public banks keep.
@@ -230,7 +230,7 @@ pub(crate) struct RemovedLessons {
 
 /// What became of a lesson in one bank.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct RemovedLesson {
+pub struct RemovedLesson {
     /// The full lesson id.
     pub id: String,
     /// Its title. Empty if this node does not have its text.
@@ -248,7 +248,7 @@ pub(crate) struct RemovedLesson {
 /// How a lesson was removed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum RemovalEffect {
+pub enum RemovalEffect {
     /// Withdrawn for all members, because this node is its only author, the bank's owner or a curator.
     Withdrawn,
     /// Erased from this node alone. Other members keep it, and no vote is cast against its author.
@@ -262,7 +262,7 @@ pub(crate) enum RemovalEffect {
 /// Request body of `lessons/edit`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct EditLessonRequest {
+pub struct EditLessonRequest {
     /// Lesson id or prefix.
     pub id: String,
     /// The new advice, or a routine's new code. The lesson's conditions, errors and project stay.
@@ -282,7 +282,7 @@ impl EditLessonRequest {
 
 /// Response of `lessons/edit`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct EditedLesson {
+pub struct EditedLesson {
     /// The new lesson.
     #[serde(flatten)]
     pub taught: SupersedeResponse,

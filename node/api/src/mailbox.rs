@@ -10,7 +10,7 @@ use super::{BankLabel, InBank, LessonView, StandingResponse, TimeMs};
 /// The caller's environment variables, with which git then runs until the daemon stops. They are never stored. Empty
 /// keeps the current ones, which at first are the daemon's.
 #[derive(Clone, Default, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct GitEnvironment(pub BTreeMap<String, String>);
+pub struct GitEnvironment(pub BTreeMap<String, String>);
 
 impl GitEnvironment {
     pub fn current() -> Self {
@@ -30,7 +30,7 @@ impl fmt::Debug for GitEnvironment {
 /// Request body of `team init` and `team join`.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct TeamRequest {
+pub struct TeamRequest {
     /// The top folder of a git checkout on the daemon's machine.
     pub checkout: PathBuf,
     /// The project's name, then its aliases, as hooks report them.
@@ -58,7 +58,7 @@ pub(crate) struct TeamRequest {
 
 /// Response of `team init` and `team join`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct TeamJoined {
+pub struct TeamJoined {
     #[serde(flatten)]
     pub mailbox: MailboxStatus,
     /// The earlier lessons that this request copied into the bank.
@@ -75,7 +75,7 @@ pub(crate) struct TeamJoined {
 
 /// A lesson that is kept from a bank's readers.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct WithheldLesson {
+pub struct WithheldLesson {
     pub title: String,
     /// The kind of place that it came from, in words.
     pub source: String,
@@ -84,7 +84,7 @@ pub(crate) struct WithheldLesson {
 /// Request body of `team status` and `team sync`.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct MailboxRequest {
+pub struct MailboxRequest {
     /// Bank name or id. Defaults to every bank that has a mailbox.
     pub bank: Option<String>,
     /// Ignored by `team status`.
@@ -94,7 +94,7 @@ pub(crate) struct MailboxRequest {
 /// Request body of `team remove`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct TeamRemoveRequest {
+pub struct TeamRemoveRequest {
     /// The member's name. Every key with that name is removed.
     pub name: String,
     /// Bank name or id. May be omitted if the name is in only one team.
@@ -109,7 +109,7 @@ pub(crate) struct TeamRemoveRequest {
 /// Request body of `team owner`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct TeamOwnerRequest {
+pub struct TeamOwnerRequest {
     /// The member's name, or one node id.
     pub name: String,
     /// Bank name or id. May be omitted if the name is in only one team.
@@ -127,7 +127,7 @@ pub(crate) struct TeamOwnerRequest {
 /// Request body of `bank follow` and `bank publish`.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct CommunityRequest {
+pub struct CommunityRequest {
     /// The URL of a git repository.
     pub remote: String,
     /// For `publish`, the name or id of a public bank that this node curates.
@@ -145,7 +145,7 @@ pub(crate) struct CommunityRequest {
 
 /// Response of `bank publish`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct PublishedBank {
+pub struct PublishedBank {
     #[serde(flatten)]
     pub mailbox: MailboxStatus,
     /// The branch whose `README.md` lists the bank's lessons, if there is one and it is current.
@@ -155,7 +155,7 @@ pub(crate) struct PublishedBank {
 /// Request body of `bank publish --from`.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct FolderRequest {
+pub struct FolderRequest {
     /// A folder on the daemon's machine, with `bank.toml` and a Markdown file for each lesson.
     pub folder: PathBuf,
     /// The URL of a git repository. Defaults to the remote of the folder's checkout.
@@ -171,7 +171,7 @@ pub(crate) struct FolderRequest {
 
 /// Response of `bank publish --from`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct PublishedFolder {
+pub struct PublishedFolder {
     #[serde(flatten)]
     pub published: PublishedBank,
     pub changes: FolderChanges,
@@ -179,7 +179,7 @@ pub(crate) struct PublishedFolder {
 
 /// Numbers of lessons.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct FolderChanges {
+pub struct FolderChanges {
     pub added: usize,
     pub replaced: usize,
     pub withdrawn: usize,
@@ -188,13 +188,13 @@ pub(crate) struct FolderChanges {
 
 /// Response of `team status` and `team sync`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct MailboxList {
+pub struct MailboxList {
     pub mailboxes: Vec<MailboxStatus>,
 }
 
 /// A bank's mailbox, as this node last saw it.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct MailboxStatus {
+pub struct MailboxStatus {
     #[serde(flatten)]
     pub bank: BankLabel,
     /// Whether it is a community's bank rather than a team's.
@@ -234,7 +234,7 @@ pub(crate) struct MailboxStatus {
 
 /// A machine that must upgrade.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Upgrade {
+pub struct Upgrade {
     /// The member's name, or the node id of a key without one.
     pub name: String,
     /// Node id.
@@ -253,7 +253,7 @@ impl fmt::Display for Upgrade {
 
 /// The keys that enrolled under one name. They share a vote.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct TeamMember {
+pub struct TeamMember {
     /// The name, or the node id of a key without one.
     pub name: String,
     /// `owner`, `member`, `left` or `removed`; or `follower` for this node, if it may only read.
@@ -275,7 +275,7 @@ pub(crate) struct TeamMember {
 /// Request body of `share`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct ShareRequest {
+pub struct ShareRequest {
     /// Lesson id or prefix.
     pub id: String,
     /// Name or id of a public bank. May be omitted if this node has only one.
@@ -288,7 +288,7 @@ pub(crate) struct ShareRequest {
 
 /// Response of `dispute`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct DisputeResponse {
+pub struct DisputeResponse {
     #[serde(flatten)]
     pub standing: InBank<StandingResponse>,
     /// For a follower of a public bank in a repository: the dispute as Markdown for an issue or a pull request.
@@ -301,7 +301,7 @@ pub(crate) struct DisputeResponse {
 
 /// Response of `share`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Contribution {
+pub struct Contribution {
     #[serde(flatten)]
     pub bank: BankLabel,
     /// The copy for the public bank.

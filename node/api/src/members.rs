@@ -10,7 +10,7 @@ use super::{BankLabel, TimeMs};
 /// Request body of `bank invite`. Without terms, an open bank gives a plain ticket.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct InviteRequest {
+pub struct InviteRequest {
     /// Bank name or id. Defaults to the home's own bank.
     pub bank: Option<String>,
     /// A label of up to 64 bytes that all members can see.
@@ -39,7 +39,7 @@ impl InviteRequest {
 
 /// Response of `bank invite`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct BankInviteResponse {
+pub struct BankInviteResponse {
     /// The ticket with which another node can join.
     pub ticket: String,
     /// Bank id.
@@ -53,7 +53,7 @@ pub(crate) struct BankInviteResponse {
 
 /// Response of `bank members`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct MemberList {
+pub struct MemberList {
     #[serde(flatten)]
     pub bank: BankLabel,
     /// Whether a new key needs an invitation.
@@ -70,7 +70,7 @@ pub(crate) struct MemberList {
 
 /// One key's position in a bank.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct MemberInfo {
+pub struct MemberInfo {
     /// Node id.
     pub node: String,
     /// The name that it enrolled under, or else that of its invitation.
@@ -101,7 +101,7 @@ pub(crate) struct MemberInfo {
 
 /// An invitation, without its secret.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct InvitationInfo {
+pub struct InvitationInfo {
     /// The id in hex.
     pub id: String,
     /// The owner's label. May be empty.
@@ -119,11 +119,11 @@ pub(crate) struct InvitationInfo {
 }
 
 /// The only entry of a reader or writer list that admits every key.
-pub(crate) const ANYONE: &str = "anyone";
+pub const ANYONE: &str = "anyone";
 
 /// Response of `bank policy`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct BankPolicy {
+pub struct BankPolicy {
     #[serde(flatten)]
     pub bank: BankLabel,
     /// The owner's current node id.
@@ -179,7 +179,7 @@ fn is_possible_by_default() -> bool {
 /// Changes the given fields of a `BankPolicy`. Lists are replaced whole.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct PolicyUpdate {
+pub struct PolicyUpdate {
     /// Bank name or id; the default bank if omitted.
     pub bank: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -212,7 +212,7 @@ pub(crate) struct PolicyUpdate {
 
 /// The result of an owner's decision, with the policy after it.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct BankChange {
+pub struct BankChange {
     #[serde(flatten)]
     pub policy: BankPolicy,
     /// Whether this decision made plain tickets stop admitting new keys.
@@ -229,7 +229,7 @@ pub(crate) struct BankChange {
 /// Request body of `bank remove`.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct RemoveRequest {
+pub struct RemoveRequest {
     /// Node id.
     pub node: String,
     /// Bank name or id. May be omitted if the node is in only one bank that this node owns.
@@ -245,7 +245,7 @@ pub(crate) struct RemoveRequest {
 /// Request body of `bank owner`.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct OwnerRequest {
+pub struct OwnerRequest {
     /// Node id of a full member.
     pub node: String,
     /// Bank name or id. May be omitted if the node is in only one bank that this node owns.
@@ -258,7 +258,7 @@ pub(crate) struct OwnerRequest {
 /// Request body of `bank admit`.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct AdmitRequest {
+pub struct AdmitRequest {
     /// Node id.
     pub node: String,
     /// Bank name or id. May be omitted if this node owns only one bank.
@@ -268,7 +268,7 @@ pub(crate) struct AdmitRequest {
 /// Request body of `bank revoke`.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct RevokeRequest {
+pub struct RevokeRequest {
     /// The invitation's name, id prefix or ticket.
     pub invitation: String,
     /// Bank name or id. May be omitted if only one bank has such an invitation.
@@ -277,7 +277,7 @@ pub(crate) struct RevokeRequest {
 
 /// Response of `bank leave`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct LeftBank {
+pub struct LeftBank {
     #[serde(flatten)]
     pub bank: BankLabel,
     /// The default bank from now on.
@@ -290,7 +290,7 @@ pub(crate) struct LeftBank {
 /// Request body and response of `peers drop`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct DropPeer {
+pub struct DropPeer {
     /// Node id.
     pub peer: String,
 }

@@ -8,7 +8,7 @@ use super::{Author, BankLabel, Question, TimeMs, UndeliveredGrade};
 /// Request body of `mistakes`. The report is about the request's environment.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct MistakesRequest {
+pub struct MistakesRequest {
     /// A bank's name or id. The default is the default bank.
     pub bank: Option<String>,
     /// Only the mistakes of the agent with this name.
@@ -19,7 +19,7 @@ pub(crate) struct MistakesRequest {
 
 /// Response body of `mistakes`. Each time is by the clock of the site that it is about.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct MistakesReport {
+pub struct MistakesReport {
     pub bank: BankLabel,
     /// Null for production.
     pub environment: Option<String>,
@@ -41,7 +41,7 @@ pub(crate) struct MistakesReport {
 /// Whether a mistake has stopped. The most urgent state comes first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum MistakeState {
+pub enum MistakeState {
     /// It came back in a run that had its fix.
     CameBack,
     /// No fix is in force.
@@ -56,7 +56,7 @@ pub(crate) enum MistakeState {
 
 /// One mistake, with the totals of all sites.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct MistakeInfo {
+pub struct MistakeInfo {
     pub id: String,
     /// The ids of all its names, any of which selects it.
     pub ids: Vec<String>,
@@ -87,7 +87,7 @@ pub(crate) struct MistakeInfo {
 
 /// How often a mistake was made, and how often its fix was given.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct MistakeCounts {
+pub struct MistakeCounts {
     /// The runs that made it.
     pub times: u32,
     /// Those that had its fix.
@@ -102,7 +102,7 @@ pub(crate) struct MistakeCounts {
 
 /// A lesson that fixes a mistake.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct MistakeFix {
+pub struct MistakeFix {
     /// Lesson id.
     pub id: String,
     /// Untrusted.
@@ -118,7 +118,7 @@ pub(crate) struct MistakeFix {
 
 /// One site's part in a mistake.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct MistakeAtSite {
+pub struct MistakeAtSite {
     pub site: Author,
     /// When its agents could first get the fix. Null if it has not said so.
     pub got_fix: Option<TimeMs>,
@@ -130,7 +130,7 @@ pub(crate) struct MistakeAtSite {
 
 /// A run of this site that made a mistake.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct MistakeRun {
+pub struct MistakeRun {
     /// The id that `runs` lists.
     pub run: String,
     pub at: TimeMs,
@@ -140,7 +140,7 @@ pub(crate) struct MistakeRun {
 
 /// Feedback that has changed nothing.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct UnusedFeedback {
+pub struct UnusedFeedback {
     /// The id that `runs` lists.
     pub run: String,
     /// The agent's name. Untrusted.
@@ -153,7 +153,7 @@ pub(crate) struct UnusedFeedback {
 
 /// A site, and the feedback there that has not led to a change.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct ReportingSite {
+pub struct ReportingSite {
     pub site: Author,
     /// Whether it cannot be reached, so that its counts may have changed.
     pub stale: bool,

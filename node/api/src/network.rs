@@ -284,7 +284,7 @@ pub struct Verifying {
 
 /// Response of `status`.
 #[derive(Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Status {
+pub struct Status {
     /// This node's id.
     pub node: String,
     /// Version of the program.
@@ -350,7 +350,7 @@ pub(crate) struct Status {
 /// Request body of `bank create`.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct BankCreateRequest {
+pub struct BankCreateRequest {
     /// Bank name, at most 64 bytes.
     pub name: String,
     /// Whether anyone who knows the owner and name can find the bank through the DHT. Cannot be changed later.

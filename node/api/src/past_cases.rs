@@ -5,12 +5,12 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The project of a gateway's requests that name none, and of imported cases.
-pub(crate) const DEFAULT_PROJECT: &str = "gateway";
+pub const DEFAULT_PROJECT: &str = "gateway";
 
 /// How an import reads past cases. If a column is named, every file is read as a table.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct CaseOptions {
+pub struct CaseOptions {
     /// The columns with the task.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub input: Vec<String>,

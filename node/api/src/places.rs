@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 /// Some tools, or a host.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct PlaceLabel {
+pub struct PlaceLabel {
     /// Identifies it within a bank. Tools with one name and different definitions have different ids.
     pub id: String,
     /// What it is.
@@ -17,7 +17,7 @@ pub(crate) struct PlaceLabel {
 /// A `hidden-host` is internal or a customer's, and is stored only as a keyed hash.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum PlaceKind {
+pub enum PlaceKind {
     Tools,
     Host,
     HiddenHost,
@@ -25,7 +25,7 @@ pub(crate) enum PlaceKind {
 
 /// The characters that the writer has for one place, in one environment.
 #[derive(Debug, Serialize, JsonSchema)]
-pub(crate) struct PlaceRoom {
+pub struct PlaceRoom {
     /// What its parts take. A person's notes on a tool or a host take none, nor do the parts of other banks.
     pub used_chars: usize,
     /// The size to which the writer must cut them.
@@ -34,7 +34,7 @@ pub(crate) struct PlaceRoom {
 
 /// A place that has parts.
 #[derive(Debug, Serialize, JsonSchema)]
-pub(crate) struct PlaceSummary {
+pub struct PlaceSummary {
     #[serde(flatten)]
     pub place: PlaceLabel,
     /// Its current parts.

@@ -7,7 +7,7 @@ use super::TimeMs;
 
 /// Some words of a task, and how often each answer was right in the earlier cases with those words.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct GivenPrecedent {
+pub struct GivenPrecedent {
     /// The line that the agent read. Empty if its run of `begin` and `end` has ended, and only the counts are known.
     pub text: String,
     /// The answers that the line names.
@@ -16,7 +16,7 @@ pub(crate) struct GivenPrecedent {
 
 /// One count of a precedent.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct PrecedentAnswer {
+pub struct PrecedentAnswer {
     /// Its field in a record or a call. Empty for a whole answer.
     pub field: String,
     /// Empty if neither the line nor any of its cases is kept.
@@ -29,7 +29,7 @@ pub(crate) struct PrecedentAnswer {
 
 /// What a site keeps of a graded run or an imported row.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct PrecedentCase {
+pub struct PrecedentCase {
     /// The id for `hook/why` and `runs/erase`.
     pub id: String,
     /// Its date in its file, or else the time of its grade or import.

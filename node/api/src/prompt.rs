@@ -10,7 +10,7 @@ use super::{BeginRequest, supersede::take_field};
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "Map<String, Value>")]
 #[schemars(!try_from, deny_unknown_fields, rename = "BeginRequest")]
-pub(crate) struct PromptedBeginRequest {
+pub struct PromptedBeginRequest {
     #[serde(flatten)]
     pub begin: BeginRequest,
     /// The agent's system prompt, so that lessons keep the labels and codes in it. The daemon reads 256 KiB. A site
@@ -36,7 +36,7 @@ impl TryFrom<Map<String, Value>> for PromptedBeginRequest {
 /// Request body of `context/fill`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct FillRequest {
+pub struct FillRequest {
     /// Lessons with references to a system prompt, such as `[REDACTED:prompt-40213-6-2]`.
     pub text: String,
     /// The system prompt of the agent that will read them.
@@ -45,7 +45,7 @@ pub(crate) struct FillRequest {
 
 /// Response of `context/fill`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct FilledText {
+pub struct FilledText {
     /// Each reference is replaced by the words of the system prompt, or by `[REDACTED:value]` if it lacks them.
     pub text: String,
 }

@@ -7,7 +7,7 @@ use super::TimeMs;
 
 /// A question about one run's feedback. Only the site that has the run lists it.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Question {
+pub struct Question {
     pub id: String,
     /// Id of the run's bank.
     pub bank: String,
@@ -35,7 +35,7 @@ pub(crate) struct Question {
 
 /// A lesson or a line that waits for the answer to a question.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct HeldChange {
+pub struct HeldChange {
     /// Its id in `review`.
     pub id: String,
     /// Untrusted.
@@ -46,7 +46,7 @@ pub(crate) struct HeldChange {
 
 /// Response of `mistakes/questions`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct OpenQuestions {
+pub struct OpenQuestions {
     /// Oldest first.
     pub questions: Vec<Question>,
 }
@@ -54,7 +54,7 @@ pub(crate) struct OpenQuestions {
 /// Request of `mistakes/answer`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct AnswerQuestionRequest {
+pub struct AnswerQuestionRequest {
     /// The question's id, or a prefix of it.
     pub id: String,
     /// `yes`, `no`, or what the agent should have done. Such words become a correction of the question's run.
@@ -63,7 +63,7 @@ pub(crate) struct AnswerQuestionRequest {
 
 /// Response of `mistakes/answer`.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct AnsweredQuestion {
+pub struct AnsweredQuestion {
     pub id: String,
     /// Id of the question's run.
     pub run: String,

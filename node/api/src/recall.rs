@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use folklore_protocol::{AuthorId, LessonKind};
-pub use folklore_store::search::recall::EmptyReason;
+pub(crate) use folklore_store::search::recall::EmptyReason;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -110,7 +110,7 @@ impl RecallRequest {
     }
 
     /// A caller who spells out the scope `local` reaches no peer, not even for a query-only bank.
-    pub(crate) fn with_explicit_scope(self) -> Self {
+    pub fn with_explicit_scope(self) -> Self {
         Self { deadline_ms: if self.scope == Scope::Local { Some(0) } else { self.deadline_ms }, ..self }
     }
 }
@@ -224,7 +224,7 @@ pub struct AskedPeers {
 
 impl AskedPeers {
     /// A peer that answered in any bank does not count as silent.
-    pub(crate) fn of(answered: &BTreeSet<AuthorId>, silent: &BTreeSet<AuthorId>) -> Self {
+    pub fn of(answered: &BTreeSet<AuthorId>, silent: &BTreeSet<AuthorId>) -> Self {
         Self {
             asked: answered.union(silent).map(ToString::to_string).collect(),
             answered: answered.iter().map(ToString::to_string).collect(),
@@ -235,7 +235,6 @@ impl AskedPeers {
 
 /// A bank of which no holder with a complete copy answered.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct UnansweredBank {
     /// Bank id.
     pub bank: String,
@@ -245,7 +244,6 @@ pub struct UnansweredBank {
 
 /// A [`Hit`] with its origin. In JSON, all fields are on one level.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct SourcedHit {
     /// The lesson and its scores.
     #[serde(flatten)]
@@ -264,15 +262,15 @@ pub struct SourcedHit {
     pub held: Option<String>,
     /// Other corrections of the same lesson, which contradict this one until one lesson replaces them all.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) rivals: Vec<Rival>,
+    pub rivals: Vec<Rival>,
     /// How far an agent should rely on the lesson.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) reliance: Option<Reliance>,
+    pub reliance: Option<Reliance>,
 }
 
 /// What a block tells an agent about a lesson, besides its text.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Reliance {
+pub struct Reliance {
     /// Whether the lesson is of the user's own team, and so is offered to be followed.
     pub team: bool,
     /// Its results, or else who has confirmed it, in one line. It has no text from another node.
@@ -287,7 +285,7 @@ pub(crate) struct Reliance {
 
 /// A lesson that is in conflict with a hit.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Rival {
+pub struct Rival {
     /// The full lesson id.
     pub id: String,
     /// Who taught it and when, as in `ann, 2026-03-14`. Untrusted.
@@ -313,7 +311,6 @@ impl From<Hit> for SourcedHit {
 
 /// Response of `recall`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct RecallResponse {
     /// The hits, best first.
     pub hits: Vec<SourcedHit>,
@@ -340,7 +337,7 @@ pub struct RecallResponse {
 
 impl RecallResponse {
     /// Takes the hits out, without their origins.
-    pub(crate) fn take_hits(&mut self) -> Vec<Hit> {
+    pub fn take_hits(&mut self) -> Vec<Hit> {
         self.hits.drain(..).map(|detailed| detailed.hit).collect()
     }
 }

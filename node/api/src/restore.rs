@@ -8,7 +8,7 @@ use super::{BankLabel, Span, TimeMs};
 /// Request body of `lessons/restore`. Give `id`, or else `project` and `at`.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct RestoreRequest {
+pub struct RestoreRequest {
     /// The version to go back to, by its id or a prefix.
     pub id: Option<String>,
     /// The name of the project whose lessons go back. If empty, the rules without a project do.
@@ -23,7 +23,7 @@ pub(crate) struct RestoreRequest {
 
 /// Response of `lessons/restore`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct RestoreResponse {
+pub struct RestoreResponse {
     /// Identifies these changes. Confirming it is a conflict once the changes would be different.
     pub plan: String,
     /// Whether anything was written.
@@ -46,7 +46,7 @@ pub(crate) struct RestoreResponse {
 
 /// What going back does to precedents and examples, as far as this site knows them.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct RestoredGrades {
+pub struct RestoredGrades {
     /// The cases that stop counting.
     pub cases_set_aside: u64,
     /// The cases of an earlier rollback that count again.
@@ -57,7 +57,7 @@ pub(crate) struct RestoredGrades {
 
 /// What going back does to one lesson.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct RestoreChange {
+pub struct RestoreChange {
     /// The title of the first restored version, or else of the removed one.
     pub title: String,
     /// Empty if the lesson is removed. Several if a merge is split.
@@ -73,7 +73,7 @@ pub(crate) struct RestoreChange {
 
 /// An earlier version that comes back.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct RestoredVersion {
+pub struct RestoredVersion {
     /// Its id.
     pub id: String,
     /// The id of the new version that has its text.

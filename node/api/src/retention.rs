@@ -9,7 +9,7 @@ use super::DropRunResponse;
 
 /// Response of `runs/drop`. For this node's own runs, `copy_of` is empty.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct DroppedRun {
+pub struct DroppedRun {
     #[serde(flatten)]
     pub run: DropRunResponse,
     /// Ids of the other runs and conversations that had the name, and were erased too.
@@ -29,7 +29,7 @@ pub(crate) struct DroppedRun {
 /// Request body of `runs/erase`. It needs `runs` or `words`.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct ErasureRequest {
+pub struct ErasureRequest {
     /// Names or ids of finished runs and conversations. If one is unknown, nothing is erased.
     pub runs: Vec<String>,
     /// Selects everything that has these words in this order, in any case. Needs an admin token for the whole node.
@@ -44,7 +44,7 @@ pub(crate) struct ErasureRequest {
 
 /// Response of `runs/erase`.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct ErasureReport {
+pub struct ErasureReport {
     pub dry_run: bool,
     /// How many current rules go with the runs. Their sites learn them again from the remaining runs.
     #[serde(default)]
@@ -64,7 +64,7 @@ pub(crate) struct ErasureReport {
 
 /// Something that holds a text which is to be erased.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct TextHolder {
+pub struct TextHolder {
     /// Such as `run`, `conversation`, `queued conversation`, `thread`, `example`, `lesson`, `receipts` or `file`.
     pub kind: String,
     /// An id, or a path within the home.
@@ -76,7 +76,7 @@ pub(crate) struct TextHolder {
 /// Limits on finished runs. An absent limit does not apply.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct RetentionPolicy {
+pub struct RetentionPolicy {
     /// Runs are erased this long after they ended or were imported.
     pub keep_seconds: Option<NonZeroU64>,
     /// The oldest runs are erased while all together are larger than this.
@@ -86,7 +86,7 @@ pub(crate) struct RetentionPolicy {
 /// Request body of `runs/retention`. An empty request changes nothing.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct RetentionRequest {
+pub struct RetentionRequest {
     /// Replaces the policy and applies it at once.
     pub set: Option<RetentionPolicy>,
     /// Only reports what `set` would do.
@@ -98,7 +98,7 @@ pub(crate) struct RetentionRequest {
 
 /// Response of `runs/retention`.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct RetentionReport {
+pub struct RetentionReport {
     pub policy: RetentionPolicy,
     /// Finished runs within the limits.
     pub kept: u64,
@@ -114,7 +114,7 @@ pub(crate) struct RetentionReport {
 
 /// What a site keeps of graded runs for precedents: their tasks and short answers.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct CaseRetention {
+pub struct CaseRetention {
     /// Whether the running daemon keeps new cases, and gives precedents.
     pub enabled: bool,
     /// Whether the limits on runs apply to the cases too.

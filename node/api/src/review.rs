@@ -8,15 +8,15 @@ use serde::{Deserialize, Serialize};
 use super::{BankLabel, ClaimView, LessonView, Span, Standing, TimeMs};
 
 /// Marks a lesson that is offered to a public bank's curators. It is stored in signed lessons, so never edit it.
-pub(crate) const CONTRIBUTION_TAG: &str = "contribution";
+pub const CONTRIBUTION_TAG: &str = "contribution";
 
 /// The `finding` of a site's exception whose shared rule has changed.
-pub(crate) const EXCEPTION_FINDING: &str = "exception";
+pub const EXCEPTION_FINDING: &str = "exception";
 
 /// Request body of `endorse`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct EndorseRequest {
+pub struct EndorseRequest {
     /// Lesson id or prefix.
     pub id: String,
     /// Bank name or id, if several hold the lesson.
@@ -26,7 +26,7 @@ pub(crate) struct EndorseRequest {
 /// Request body of `dispute`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct DisputeRequest {
+pub struct DisputeRequest {
     /// Lesson id or prefix.
     pub id: String,
     /// What is wrong with the lesson.
@@ -38,7 +38,7 @@ pub(crate) struct DisputeRequest {
 /// Request and response of `review/discard`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct WaitingLessonId {
+pub struct WaitingLessonId {
     /// The id that `review` gives. A request may have a prefix.
     pub id: String,
 }
@@ -46,7 +46,7 @@ pub(crate) struct WaitingLessonId {
 /// Request body of `review`.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct ReviewRequest {
+pub struct ReviewRequest {
     /// Bank name or id. Defaults to all banks.
     pub bank: Option<String>,
     /// Only the lessons of the agent with this name.
@@ -64,7 +64,7 @@ pub(crate) struct ReviewRequest {
 
 /// Response of `review`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct ReviewQueue {
+pub struct ReviewQueue {
     /// One page, ordered by bank and lesson id. The parties of a conflict are next to each other.
     pub lessons: Vec<ReviewItem>,
     /// The length of the whole queue.
@@ -92,7 +92,7 @@ pub(crate) struct ReviewQueue {
 
 /// The rules of one bank that went with one of their runs, and are neither back nor declined by a writer.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct LostRules {
+pub struct LostRules {
     #[serde(flatten)]
     pub bank: BankLabel,
     /// The sites that have yet to read their runs again. Several may have a part in one rule.
@@ -103,7 +103,7 @@ pub(crate) struct LostRules {
 
 /// A site's part in the lost rules.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct RelearningSite {
+pub struct RelearningSite {
     #[serde(flatten)]
     pub site: super::Author,
     /// The rules that it has not finished with.
@@ -138,7 +138,7 @@ impl LostRules {
 
 /// How many lessons of one bank need a person at one site, as that site last reported.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct SiteBacklog {
+pub struct SiteBacklog {
     #[serde(flatten)]
     pub bank: BankLabel,
     #[serde(flatten)]
@@ -155,7 +155,7 @@ pub(crate) struct SiteBacklog {
 
 /// A change that waits for a curator's approval.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct ProposedChange {
+pub struct ProposedChange {
     /// Whether the lesson is to be removed.
     pub removal: bool,
     /// Ids of the approved versions that it would replace.
@@ -166,7 +166,7 @@ pub(crate) struct ProposedChange {
 
 /// A lesson that waits for a person's decision.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct ReviewItem {
+pub struct ReviewItem {
     /// Lesson id.
     pub id: String,
     #[serde(flatten)]
@@ -235,7 +235,7 @@ pub(crate) struct ReviewItem {
 
 /// Where an approval puts a waiting line.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct WaitingLine {
+pub struct WaitingLine {
     /// Id of the current version of its lesson. Null if that was removed, so that the line can only be discarded.
     pub lesson: Option<String>,
     /// The lines that agents get in its place. Untrusted.
@@ -244,7 +244,7 @@ pub(crate) struct WaitingLine {
 
 /// A lesson's part in a conflict. Teaching one lesson that supersedes all parties settles it.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Conflict {
+pub struct Conflict {
     pub kind: ConflictKind,
     /// Ids of the lessons to compare it with.
     pub others: Vec<String>,
@@ -255,7 +255,7 @@ pub(crate) struct Conflict {
 /// How a conflict was found.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum ConflictKind {
+pub enum ConflictKind {
     /// The lessons correct the same lesson.
     Rivals,
     /// They only read like opposites. If they agree, a curator endorses each.
@@ -266,7 +266,7 @@ pub(crate) enum ConflictKind {
 
 /// Response of `show`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct ShowResponse {
+pub struct ShowResponse {
     /// The lesson.
     pub lesson: LessonView,
     /// The lesson's reputation.
@@ -314,7 +314,7 @@ pub(crate) struct ShowResponse {
 
 /// Why a lesson has its state on this node.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct TrustExplanation {
+pub struct TrustExplanation {
     /// The name of the rule that decided.
     pub basis: String,
     /// That rule as a sentence.
@@ -338,7 +338,7 @@ pub(crate) struct TrustExplanation {
 
 /// One key's current claim about a lesson.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct VoteInfo {
+pub struct VoteInfo {
     /// Node id.
     pub node: String,
     /// Keys with the same voice count once.

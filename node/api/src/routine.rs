@@ -4,13 +4,13 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The `finding` of a routine that `review` lists in [`RoutineState::Suspended`].
-pub(crate) const SUSPENDED_FINDING: &str = "suspended";
+pub const SUSPENDED_FINDING: &str = "suspended";
 /// The same for [`RoutineState::Retrying`].
-pub(crate) const RETRYING_FINDING: &str = "retrying";
+pub const RETRYING_FINDING: &str = "retrying";
 
 /// The record of one version of a routine. A run counts once, by its last call of the routine.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct RoutineRecord {
+pub struct RoutineRecord {
     /// The runs that have called it, at this site and at the others that have published their counts.
     pub uses: u64,
     /// Those in which it has failed.
@@ -26,7 +26,7 @@ pub(crate) struct RoutineRecord {
 /// Whether a routine's calls let this site offer it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum RoutineState {
+pub enum RoutineState {
     /// No run has called it.
     Untried,
     /// It has not failed in enough runs in a row to be suspended.

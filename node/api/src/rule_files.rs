@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::{BankLabel, Span, TimeMs};
 
 /// Size limit of a [`RuleFolder`] as JSON.
-pub(crate) const MAX_RULE_FOLDER_BYTES: usize = 16 * 1024 * 1024;
+pub const MAX_RULE_FOLDER_BYTES: usize = 16 * 1024 * 1024;
 const CHECKSUM_DIGITS: usize = 12;
 
 /// What a person can edit of a rule. Untrusted.
@@ -33,7 +33,7 @@ pub struct RuleText {
 
 impl RuleText {
     /// Ignores what editors change unasked: line endings, blank lines and trailing spaces.
-    pub(crate) fn checksum(&self) -> String {
+    pub fn checksum(&self) -> String {
         let Self { title, content, description, when, applies_when, not_when } = self;
         let mut hasher = blake3::Hasher::new();
         let when = when.join("\n");
@@ -74,7 +74,7 @@ pub struct RuleFile {
 /// Request body of `lessons/export` and `lessons/import`: a folder as it is now.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct RuleFolder {
+pub struct RuleFolder {
     /// Bank name or id. An export defaults to the bank that has the project's lessons, and an import to the default
     /// bank.
     pub bank: Option<String>,
@@ -91,7 +91,7 @@ pub(crate) struct RuleFolder {
 
 /// Response of `lessons/export`: what brings a folder up to date.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct FolderExport {
+pub struct FolderExport {
     /// The bank that has the rules.
     pub bank: BankLabel,
     /// The project's name.
@@ -108,7 +108,7 @@ pub(crate) struct FolderExport {
 
 /// A rule for a file.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct ExportedRule {
+pub struct ExportedRule {
     /// The file that has this or an earlier version. Null if it needs a new one.
     pub file: Option<String>,
     /// Lesson id.
@@ -129,7 +129,7 @@ pub(crate) struct ExportedRule {
 
 /// Response of `lessons/import`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct FolderImport {
+pub struct FolderImport {
     /// Identifies these changes. Confirming it is a conflict once the changes would be different.
     pub plan: String,
     /// Whether anything was written.
@@ -146,7 +146,7 @@ pub(crate) struct FolderImport {
 
 /// What one file does to its rule.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct FileChange {
+pub struct FileChange {
     /// The file's name.
     pub file: String,
     /// What happens.
@@ -162,7 +162,7 @@ pub(crate) struct FileChange {
 /// `erase-here` is the removal of another member's rule by a node that is no curator. Other sites keep that rule.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum FileAction {
+pub enum FileAction {
     Replace,
     Add,
     Remove,

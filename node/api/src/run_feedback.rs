@@ -13,7 +13,7 @@ use super::{TimeMs, schema};
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
 #[schemars(rename = "RunFeedback")]
-pub(crate) enum Feedback {
+pub enum Feedback {
     /// The team's verdict on the run.
     Grade {
         at: TimeMs,
@@ -46,7 +46,7 @@ pub(crate) enum Feedback {
 /// Who gives a run's approvals. `anyone` may be a customer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Approver {
+pub enum Approver {
     Staff,
     Anyone,
 }

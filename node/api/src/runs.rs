@@ -1,10 +1,11 @@
 //! Types for beginning, recording, resuming and ending runs.
 
 use folklore_protocol::Outcome;
+use folklore_store::search::recall::EmptyReason;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{DEFAULT_K, EmbedderInfo, EmptyReason, Hit, LessonView, NoLesson, Redacted, Replaced, TimeMs, schema};
+use super::{DEFAULT_K, EmbedderInfo, Hit, LessonView, NoLesson, Redacted, Replaced, TimeMs, schema};
 
 /// Request body of `begin`, which starts a run.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -96,7 +97,7 @@ pub struct StepRequest {
 
 impl StepRequest {
     /// Who has rejected its call, if anyone has.
-    pub(crate) fn rejected_by(&self) -> Option<super::Approver> {
+    pub fn rejected_by(&self) -> Option<super::Approver> {
         self.rejected.then_some(if self.staff_approves { super::Approver::Staff } else { super::Approver::Anyone })
     }
 }
@@ -367,7 +368,7 @@ pub struct RunSummary {
 
 /// The branch that has replaced a run.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Successor {
+pub struct Successor {
     /// Id of the node that has the branch.
     pub node: String,
     /// Its outcome. Null while it is active.
@@ -379,7 +380,7 @@ pub(crate) struct Successor {
 
 /// A run without its steps, and what became of it in the fleet.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct ListedRun {
+pub struct ListedRun {
     #[serde(flatten)]
     pub run: RunSummary,
     /// Id of a member that has the newest copy. Absent if this node has it.
@@ -398,7 +399,7 @@ impl From<RunSummary> for ListedRun {
 
 /// Response of `runs`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct ListedRuns {
+pub struct ListedRuns {
     /// Active runs first, then ordered by most recent write.
     pub runs: Vec<ListedRun>,
     /// Whether runs may be missing because a connected member did not answer in time or in full.

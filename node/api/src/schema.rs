@@ -32,7 +32,7 @@ pub(crate) enum LessonState {
 /// How a run ended.
 #[derive(Serialize, JsonSchema)]
 #[serde(remote = "folklore_protocol::Outcome", rename_all = "lowercase")]
-pub(crate) enum Outcome {
+pub enum Outcome {
     Success,
     Failure,
     Partial,

@@ -5,16 +5,16 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, value::RawValue};
 
 /// The size of one round's results.
-pub(crate) const MAX_SCRIPT_BODY_BYTES: usize = 16 << 20;
-pub(crate) const SCRIPT_ID_LETTERS: usize = 13;
+pub const MAX_SCRIPT_BODY_BYTES: usize = 16 << 20;
+pub const SCRIPT_ID_LETTERS: usize = 13;
 /// Stored runs may have ids of this length.
 const SHORTEST_STORED_ID: usize = 10;
 /// The words around the id in the first line of a script's result.
-pub(crate) const ACCOUNT_START: &str = "[script ";
-pub(crate) const ACCOUNT_AFTER_ID: &str = " called: ";
+pub const ACCOUNT_START: &str = "[script ";
+pub const ACCOUNT_AFTER_ID: &str = " called: ";
 
 /// The id of the script whose result this is. A framework may have wrapped that result, or marked it as failed.
-pub(crate) fn script_id_in(text: &str) -> Option<&str> {
+pub fn script_id_in(text: &str) -> Option<&str> {
     text.match_indices(ACCOUNT_START).find_map(|(at, _)| {
         let after_start = &text[at + ACCOUNT_START.len()..];
         let (id, rest) = after_start.split_at(after_start.bytes().take_while(u8::is_ascii_lowercase).count());
@@ -24,19 +24,19 @@ pub(crate) fn script_id_in(text: &str) -> Option<&str> {
 }
 
 /// The name of the tool by which a model runs a script.
-pub(crate) const SCRIPT_TOOL: &str = "script";
+pub const SCRIPT_TOOL: &str = "script";
 /// How every client's description of that tool begins.
 const SCRIPT_TOOL_OPENING: &str = "Run the body of a JavaScript generator function";
 
 /// Whether a tool is Folklore's script tool, and not another with its name.
-pub(crate) fn is_script_tool(name: &str, description: &str) -> bool {
+pub fn is_script_tool(name: &str, description: &str) -> bool {
     name == SCRIPT_TOOL && description.trim_start().starts_with(SCRIPT_TOOL_OPENING)
 }
 
 /// Starts a script with `code` and `tools`, or continues one with `script`, `round` and `results`.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct ScriptRequest {
+pub struct ScriptRequest {
     /// The body of a JavaScript generator function.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub code: Option<String>,
@@ -65,7 +65,7 @@ pub(crate) struct ScriptRequest {
 /// What a tool has answered.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct ScriptResult {
+pub struct ScriptResult {
     /// The text that the model would have read.
     pub text: String,
     /// Whether the tool or its framework has marked the call as failed. Folklore reads the text for errors itself.
@@ -75,7 +75,7 @@ pub(crate) struct ScriptResult {
 
 /// A script's next calls, or its end.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct ScriptResponse {
+pub struct ScriptResponse {
     /// The script's id.
     pub script: String,
     /// The number of this round, from 1.
@@ -89,7 +89,7 @@ pub(crate) struct ScriptResponse {
 
 /// A tool call that a script asks for.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct ScriptCall {
+pub struct ScriptCall {
     /// One of the request's `tools`.
     pub tool: String,
     /// With the script's own digits and order of keys. Validate them as you do a model's.

@@ -13,7 +13,7 @@ const MAX_SHARDS: u64 = 200;
 /// One of the disjoint parts of an import, written `I/N` with I from 1 to N.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
-pub(crate) struct Shard {
+pub struct Shard {
     index: u64,
     count: u64,
 }
@@ -84,7 +84,7 @@ impl From<Shard> for String {
 
 /// A bank that is split into shards.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct ShardedBank {
+pub struct ShardedBank {
     /// The name of the whole bank.
     pub name: String,
     /// The ids of all its shards, in order.
@@ -100,7 +100,7 @@ impl ShardedBank {
 
 /// The copies of one shard, as a holder of the bank sees them.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct ShardHealth {
+pub struct ShardHealth {
     /// The number of `holders`.
     pub copies: u64,
     /// The setting `bank.shard_copies`, or at most 3 for a shard that this node does not hold.

@@ -8,7 +8,7 @@ use super::{BankLabel, LessonView};
 /// Request body of `share/playbook`. It needs `tools`, `all_tools` or `hosts`.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct SharePlaybookRequest {
+pub struct SharePlaybookRequest {
     /// Names of tools. A part about two tools needs both.
     pub tools: Vec<String>,
     /// Whether to take every tool that has a part.
@@ -25,7 +25,7 @@ pub(crate) struct SharePlaybookRequest {
 
 /// Response of `share/playbook`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct SharedPlaybook {
+pub struct SharedPlaybook {
     #[serde(flatten)]
     pub bank: BankLabel,
     /// Identifies these changes. Confirming it is a conflict once the changes would be different.
@@ -49,7 +49,7 @@ pub(crate) struct SharedPlaybook {
 
 /// One change of a published playbook.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct PartChange {
+pub struct PartChange {
     pub action: PartAction,
     /// The tools or the host, in words.
     pub place: String,
@@ -64,7 +64,7 @@ pub(crate) struct PartChange {
 /// What happens to a part in a public bank.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum PartAction {
+pub enum PartAction {
     Add,
     Replace,
     Withdraw,
@@ -72,7 +72,7 @@ pub(crate) enum PartAction {
 
 /// A part that stays private.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct LeftOutPart {
+pub struct LeftOutPart {
     /// Lesson id.
     pub id: String,
     /// Untrusted.

@@ -4,13 +4,13 @@
 const MAX_LISTED: usize = 8;
 
 /// The code points that a lesson would lose from `texts`, as in `U+200C`.
-pub(crate) fn dropped_code_points<'a>(texts: impl IntoIterator<Item = &'a str>) -> Vec<String> {
+pub fn dropped_code_points<'a>(texts: impl IntoIterator<Item = &'a str>) -> Vec<String> {
     let dropped = folklore_formats::dropped_characters(texts).into_iter().take(MAX_LISTED);
     dropped.map(|character| format!("U+{:04X}", u32::from(character))).collect()
 }
 
 /// The words for an author whose text has lost these code points, if there are any.
-pub(crate) fn spelling_warning(code_points: &[String]) -> Option<String> {
+pub fn spelling_warning(code_points: &[String]) -> Option<String> {
     if code_points.is_empty() {
         return None;
     }

@@ -1,13 +1,14 @@
 //! Types for what each model was used for in a period, and for the money.
 
+use folklore_formats::usage::TokenUsage;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Difference, TokenUsage};
+use super::Difference;
 
 /// The tokens of one model in one tier and one role.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct ModelSpending {
+pub struct ModelSpending {
     /// Its name, or `unknown` for the tokens that name no model.
     pub model: String,
     /// The tier that the provider has reported, such as `fast`, `priority` or `flex`. Absent for the standard one.
@@ -26,7 +27,7 @@ pub(crate) struct ModelSpending {
 
 /// What the tokens of one run have cost, at today's `prices` in the settings.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct RunPrice {
+pub struct RunPrice {
     /// US dollars. Null if any of its tokens has no price.
     pub dollars: Option<f64>,
     /// The settings that `dollars` lacks, such as `prices."large".cache_read`.
@@ -36,7 +37,7 @@ pub(crate) struct RunPrice {
 /// `agent` stands for the runs that have ended on this node, and `writer` for this node's own calls.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum ModelRole {
+pub enum ModelRole {
     Agent,
     Writer,
 }
@@ -52,7 +53,7 @@ impl ModelRole {
 
 /// US dollars in the period, at today's `prices` in the settings.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Money {
+pub struct Money {
     /// Spent by the models of ended runs, with Folklore's text in their requests.
     pub agents: f64,
     /// Spent by this node's own model.
@@ -68,7 +69,7 @@ pub(crate) struct Money {
 
 /// What the conversations with lessons have cost less than they would have in the control group.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Saving {
+pub struct Saving {
     /// After their share of the writer's cost. It is negative for a loss.
     pub dollars: Difference,
     /// Their number.
@@ -76,18 +77,18 @@ pub(crate) struct Saving {
 }
 
 /// An amount without its sign, in cents, or with two significant digits if that is finer: `$12.30`, `$0.0042`.
-pub(crate) fn dollar_text(amount: f64) -> String {
+pub fn dollar_text(amount: f64) -> String {
     let amount = amount.abs();
     let digits = if amount >= 1e-7 { (1.0 - amount.log10().floor()).max(2.0) as usize } else { 2 };
     format!("${amount:.digits$}")
 }
 
 /// Tells the operator which prices to set.
-pub(crate) fn missing_prices_text(missing_prices: &[String]) -> String {
+pub fn missing_prices_text(missing_prices: &[String]) -> String {
     format!("Set {} in the data directory's folklore.toml, and restart the daemon.", missing_prices.join(", "))
 }
 
 /// Like [`dollar_text`], with a sign.
-pub(crate) fn signed_dollar_text(amount: f64) -> String {
+pub fn signed_dollar_text(amount: f64) -> String {
     format!("{}{}", if amount < 0.0 { '-' } else { '+' }, dollar_text(amount))
 }

@@ -4,12 +4,12 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The largest entry of a state log. In base64, it leaves a ninth of a run free for further entries.
-pub(crate) const MAX_STATE_ENTRY_BYTES: usize = 16 * 1024 * 1024;
+pub const MAX_STATE_ENTRY_BYTES: usize = 16 * 1024 * 1024;
 
 /// Request body of `state/read`, which reads a log from any reachable member and takes nothing over.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct ReadStateRequest {
+pub struct ReadStateRequest {
     /// Name or id of a private bank. Defaults to the default bank.
     pub bank: Option<String>,
     /// Names the log in its bank: up to 64 letters, digits and dashes. Lists of runs show it.
@@ -20,7 +20,7 @@ pub(crate) struct ReadStateRequest {
 
 /// Response of `state/read`.
 #[derive(Debug, Serialize, JsonSchema)]
-pub(crate) struct StateEntries {
+pub struct StateEntries {
     /// The current version. Null if no reachable member has an entry.
     pub version: Option<String>,
     /// Whether `entries` is the whole log. Otherwise it follows the request's version.
@@ -32,7 +32,7 @@ pub(crate) struct StateEntries {
 /// Request body of `state/write`, which appends an entry and moves the log to this node. It is safe to repeat.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct WriteStateRequest {
+pub struct WriteStateRequest {
     /// Name or id of the private bank whose members get copies. If omitted, a new log stays on this node.
     pub bank: Option<String>,
     /// Names the log in its bank.
@@ -48,7 +48,7 @@ pub(crate) struct WriteStateRequest {
 
 /// Response of `state/write`, sent once the entry is durable.
 #[derive(Debug, Serialize, JsonSchema)]
-pub(crate) struct StateVersion {
+pub struct StateVersion {
     /// The log's key.
     pub key: String,
     /// The log's version on this node.
@@ -58,7 +58,7 @@ pub(crate) struct StateVersion {
 /// Request body of `state/delete`.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct DeleteStateRequest {
+pub struct DeleteStateRequest {
     /// Name or id of a private bank. Defaults to the default bank.
     pub bank: Option<String>,
     /// Names the log in its bank.
@@ -68,14 +68,14 @@ pub(crate) struct DeleteStateRequest {
 /// Request body of `state/list`.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct ListStatesRequest {
+pub struct ListStatesRequest {
     /// Name or id of a private bank. Defaults to the default bank.
     pub bank: Option<String>,
 }
 
 /// Response of `state/list`.
 #[derive(Debug, Serialize, JsonSchema)]
-pub(crate) struct StateList {
+pub struct StateList {
     /// The logs and copies that this node stores, ordered by key.
     pub states: Vec<StateVersion>,
 }

@@ -7,18 +7,18 @@ use serde::{Deserialize, Serialize};
 
 use super::{AgentStats, CostComparison, LessonRanking, ModelSpending, Money, TimeMs};
 
-pub(crate) const DEFAULT_STATS_DAYS: u64 = 30;
+pub const DEFAULT_STATS_DAYS: u64 = 30;
 /// The longest period that can be reported, and therefore how long counts are kept.
-pub(crate) const MAX_STATS_DAYS: u64 = 90;
+pub const MAX_STATS_DAYS: u64 = 90;
 /// The errors that `stats` reports, and that a scan adds for each project.
-pub(crate) const MAX_TOP_ERRORS: usize = 20;
+pub const MAX_TOP_ERRORS: usize = 20;
 /// The scanned sessions that the statistics keep, summed over all errors.
-pub(crate) const MAX_SCANNED_SESSIONS: usize = 4_096;
+pub const MAX_SCANNED_SESSIONS: usize = 4_096;
 
 /// Request body of `stats`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct StatsRequest {
+pub struct StatsRequest {
     /// Bank name or id. Defaults to all banks.
     pub bank: Option<String>,
     /// The number of UTC days, including today. Defaults to 30.
@@ -31,7 +31,7 @@ pub(crate) struct StatsRequest {
 
 /// Response of `stats`: what happened on this node.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Stats {
+pub struct Stats {
     /// The sum of `days`.
     pub totals: UsageCounts,
     /// Every day of the period, oldest first.
@@ -63,7 +63,7 @@ pub(crate) struct Stats {
 
 /// Counts for a period.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct UsageCounts {
+pub struct UsageCounts {
     /// Lessons that this node extracted or was taught, apart from `imported`.
     pub learned: u64,
     /// Lessons that an import stored, as they were or by the rules.
@@ -141,7 +141,7 @@ impl UsageCounts {
 
 /// The counts of one day.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct DailyUsage {
+pub struct DailyUsage {
     /// The UTC date, as `YYYY-MM-DD`.
     pub date: String,
     #[serde(flatten)]
@@ -150,7 +150,7 @@ pub(crate) struct DailyUsage {
 
 /// Runs by their latest grade.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct GradeCounts {
+pub struct GradeCounts {
     /// Ended runs that have an outcome.
     pub graded: u64,
     /// Those whose outcome is `success`.
@@ -166,7 +166,7 @@ impl AddAssign for GradeCounts {
 
 /// The graded runs of this node, without imported ones.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct GradeStats {
+pub struct GradeStats {
     #[serde(flatten)]
     pub counts: GradeCounts,
     /// The time between two points of a trend: a minute, ten minutes, an hour or a day. 0 if there are none.
@@ -179,7 +179,7 @@ pub(crate) struct GradeStats {
 
 /// The graded runs of one project.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct ProjectGrades {
+pub struct ProjectGrades {
     /// Empty for the runs without a project.
     pub project: String,
     #[serde(flatten)]
@@ -190,7 +190,7 @@ pub(crate) struct ProjectGrades {
 
 /// The runs that ended within one step of a trend, whenever they were graded.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct TrendPoint {
+pub struct TrendPoint {
     /// When the step begins.
     pub start: TimeMs,
     #[serde(flatten)]
@@ -199,7 +199,7 @@ pub(crate) struct TrendPoint {
 
 /// The occurrences of one error, whichever files and symbols it named.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct RepeatedError {
+pub struct RepeatedError {
     /// The tag that marks a lesson as a fix for this error.
     pub tag: String,
     /// The tag that all its occurrences share. As `error` of `runs/recent`, it lists their runs.
@@ -229,7 +229,7 @@ pub(crate) struct RepeatedError {
 /// Request body of `stats/scanned`: the repeated errors that `scan` found in one project. Safe to repeat.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct ScannedErrors {
+pub struct ScannedErrors {
     /// Name or id of the bank that got the conversations' lessons.
     pub bank: String,
     /// The project's name or git remote. Null for transcripts that name no folder.
@@ -241,7 +241,7 @@ pub(crate) struct ScannedErrors {
 /// An error in transcripts.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct ScannedError {
+pub struct ScannedError {
     /// The tag that all its occurrences share, as `scan` gives it.
     pub tag: String,
     /// One occurrence.
@@ -257,7 +257,7 @@ pub(crate) struct ScannedError {
 /// The occurrences of an error in one conversation.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct ScannedConversation {
+pub struct ScannedConversation {
     /// The id of its session, and those of the sessions that resume or fork it.
     pub sessions: Vec<String>,
     /// The failed calls.
@@ -266,7 +266,7 @@ pub(crate) struct ScannedConversation {
 
 /// One occurrence of an error. Its texts are redacted, and untrusted.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct ErrorExample {
+pub struct ErrorExample {
     /// The tag of this very line.
     pub tag: String,
     /// The error line.
@@ -281,7 +281,7 @@ pub(crate) struct ErrorExample {
 
 /// A lesson that answers an error.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct KnownFix {
+pub struct KnownFix {
     /// Lesson id.
     pub id: String,
     /// Lesson title.
@@ -290,7 +290,7 @@ pub(crate) struct KnownFix {
 
 /// Compares hook and gateway conversations that were given lessons with a random control group that was not.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct ControlComparison {
+pub struct ControlComparison {
     /// The current value of `hooks.control_share`.
     pub share: f64,
     /// The conclusion.
@@ -320,7 +320,7 @@ pub(crate) struct ControlComparison {
 /// What all measures together say about lessons. It is never `helps` while the net cost has risen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum ControlVerdict {
+pub enum ControlVerdict {
     TooLittleData,
     NoDifference,
     Helps,
@@ -330,7 +330,7 @@ pub(crate) enum ControlVerdict {
 
 /// The conversations of one group.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct GroupSize {
+pub struct GroupSize {
     /// Those that have ended, apart from `unanswered`.
     pub conversations: u64,
     /// Those of `conversations` that have an outcome.
@@ -347,7 +347,7 @@ pub(crate) struct GroupSize {
 
 /// One quantity per conversation, in both groups.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Measure {
+pub struct Measure {
     /// The mean with lessons. Null until both groups have a value.
     pub with_lessons: Option<f64>,
     /// The mean in the control group.
@@ -363,7 +363,7 @@ pub(crate) struct Measure {
 /// The mean with lessons minus the mean without.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "MeasuredDifference")]
-pub(crate) struct Difference {
+pub struct Difference {
     /// The observed difference.
     pub estimate: f64,
     /// The lower end of its 95 % confidence interval.
@@ -374,7 +374,7 @@ pub(crate) struct Difference {
 
 impl ErrorExample {
     /// Orders examples by how much they tell: a fix counts for more than a command.
-    pub(crate) fn detail(&self) -> (bool, bool) {
+    pub fn detail(&self) -> (bool, bool) {
         (self.fix.is_some(), self.command.is_some())
     }
 }

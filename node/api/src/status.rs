@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 /// The state of the model that re-ranks the best hits.
 #[derive(Default, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct RerankingInfo {
+pub struct RerankingInfo {
     /// The lessons that have their vectors.
     pub embedded: u64,
     /// The lessons that are still to be embedded in the background.

@@ -10,7 +10,7 @@ use super::{StepRequest, TimeMs, supersede::take_field};
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "Map<String, Value>")]
 #[schemars(!try_from, deny_unknown_fields, rename = "StepRequest")]
-pub(crate) struct MeteredStepRequest {
+pub struct MeteredStepRequest {
     #[serde(flatten)]
     pub step: StepRequest,
     /// The usage of the model's call before step `n`, as its provider reports it, and with the model's name as
@@ -26,7 +26,7 @@ pub(crate) struct MeteredStepRequest {
 /// One call of a run's model.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct CallDetails {
+pub struct CallDetails {
     /// A call that is sent again with this id counts once. Without one, so do equal calls before one step.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<String>,

@@ -18,7 +18,7 @@ impl From<ReadError> for ApiError {
 }
 
 /// The error for a lesson id prefix that matches no lesson, or several.
-pub(crate) fn unresolved(error: FindError) -> ApiError {
+pub fn unresolved(error: FindError) -> ApiError {
     match error {
         FindError::None(_) => ApiError::not_found(error.to_string()),
         FindError::Several(..) => ApiError::bad_request(error.to_string()),

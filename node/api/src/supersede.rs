@@ -14,7 +14,6 @@ use super::{ApiError, TeachRequest, TeachResponse};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "Map<String, Value>")]
 #[schemars(!try_from, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct SupersedeRequest {
     /// The new lesson. If it replaces a lesson and names no bank, it goes to that lesson's bank.
     #[serde(flatten)]
@@ -24,42 +23,42 @@ pub struct SupersedeRequest {
     pub supersedes: Option<String>,
     /// Id or id prefix of a lesson that says the same. That one is confirmed, and this text is not kept.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) same_as: Option<String>,
+    pub same_as: Option<String>,
     /// The id in a request for a lesson. Only `content`, `when`, `tags`, the scope and `supersedes` count then.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub episode: Option<String>,
     /// Up to 8 trigger phrases of at most 200 bytes. An agent gets the lesson when one occurs word for word in a prompt,
     /// a command or an output. With phrases or a project, `kind` and `title` may be left out.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) when: Vec<String>,
+    pub when: Vec<String>,
     /// The name or git remote of the project that the lesson is about. The lesson can then enter that project's briefing.
     /// Without `bank`, it goes to the bank of the project's team or of its latest conversation.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) project: Option<String>,
+    pub project: Option<String>,
     /// The only environment that the lesson is for, such as `staging`. It can then replace or confirm no other's.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) environment: Option<String>,
+    pub environment: Option<String>,
     /// Whether it records a decision, which only its phrases or a matching task bring up, and never the briefing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) decision: bool,
+    pub decision: bool,
     /// Whether it is about the user and not the project. It then stays on this node, in the bank `hooks-local`, and
     /// replaces a shared lesson only for this node's agents.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) personal: bool,
+    pub personal: bool,
     /// Up to 16 glob patterns from the project's root, such as `web/**`. An agent gets the lesson when it first reads
     /// or edits such a file. A correction keeps the old lesson's paths unless it gives some; `**` stands for all.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) paths: Vec<String>,
+    pub paths: Vec<String>,
     /// The only system that the lesson holds on: `linux`, `macos` or `windows`. `any` lifts a replaced lesson's limit.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) os: Option<String>,
+    pub os: Option<String>,
     /// The package and versions that a project must use, as in `pypi:httpx >=0.28`, `npm:zod 4` or `cargo:rand`. `any`
     /// lifts a replaced lesson's limit.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) package: Option<String>,
+    pub package: Option<String>,
     /// Whether it holds in every repository that uses its bank.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) team: bool,
+    pub team: bool,
 }
 
 impl SupersedeRequest {
@@ -69,7 +68,7 @@ impl SupersedeRequest {
     }
 
     /// The invisible characters that the lesson would lose. A confirmation keeps no text, and so loses none.
-    pub(crate) fn dropped_characters(&self) -> Vec<String> {
+    pub fn dropped_characters(&self) -> Vec<String> {
         if self.same_as.is_some() {
             return Vec::new();
         }
@@ -78,7 +77,7 @@ impl SupersedeRequest {
         super::spelling::dropped_code_points(texts.chain(tags).chain(&self.when).chain(&self.paths).map(String::as_str))
     }
 
-    pub(crate) fn of(lesson: TeachRequest) -> Self {
+    pub fn of(lesson: TeachRequest) -> Self {
         Self {
             lesson,
             supersedes: None,
@@ -150,7 +149,7 @@ impl TryFrom<Map<String, Value>> for SupersedeRequest {
 }
 
 /// Removes an optional field from a request.
-pub(super) fn take_field<T: DeserializeOwned + Default>(
+pub(crate) fn take_field<T: DeserializeOwned + Default>(
     fields: &mut Map<String, Value>,
     name: &str,
 ) -> serde_json::Result<T> {
@@ -163,7 +162,7 @@ fn normalise_spelling(fields: Map<String, Value>) -> Result<Map<String, Value>, 
     let mut normal = Map::new();
     for (name, mut value) in fields.into_iter().filter(|(_, value)| !value.is_null()) {
         let compound =
-            ["applies_when", "not_when", "same_as"].into_iter().find(|known| crate::api::json::same_name(&name, known));
+            ["applies_when", "not_when", "same_as"].into_iter().find(|known| crate::json::same_name(&name, known));
         let name = compound.map_or_else(|| name.trim().to_lowercase(), str::to_owned);
         if let ("kind", Value::String(kind)) = (name.as_str(), &mut value) {
             *kind = kind.trim().to_lowercase();
@@ -177,7 +176,6 @@ fn normalise_spelling(fields: Map<String, Value>) -> Result<Map<String, Value>, 
 
 /// Response of `teach`: the stored lesson and the effect on the replaced lesson.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct SupersedeResponse {
     /// The result of teaching the new lesson.
     #[serde(flatten)]
@@ -187,7 +185,7 @@ pub struct SupersedeResponse {
     pub superseded: Option<SupersededLesson>,
     /// The other lessons that it named, and word-for-word copies, which are replaced with them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) also_superseded: Vec<SupersededLesson>,
+    pub also_superseded: Vec<SupersededLesson>,
     /// Id of the bank that received the lesson.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bank: Option<String>,
@@ -202,52 +200,52 @@ pub struct SupersedeResponse {
     pub held: Option<String>,
     /// Whether the text repeats a known lesson, which was confirmed instead. `id` is then that lesson's.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) confirmed: bool,
+    pub confirmed: bool,
     /// Whether the lesson is personal, and so stays on this node.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) personal: bool,
+    pub personal: bool,
     /// The stored lesson's paths, system and team in words, if it has any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) scope: Option<String>,
+    pub scope: Option<String>,
     /// If the request replaces lessons, the projects that the stored lesson is for. Empty for any project.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) projects: Option<Vec<String>>,
+    pub projects: Option<Vec<String>>,
     /// Whether the text repeats a lesson that an agent of this node was just given. That confirms nothing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) echo: bool,
+    pub echo: bool,
     /// Other corrections of the same lesson. Agents get them together, until one lesson replaces them all.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) rivals: Vec<ClosestLesson>,
+    pub rivals: Vec<ClosestLesson>,
     /// Lessons that seem to repeat the corrected advice. They stay current, but agents no longer get them unasked.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) folded: Vec<ClosestLesson>,
+    pub folded: Vec<ClosestLesson>,
     /// Up to three of the project's lessons that are most like this one, or that replace it. The author decides about
     /// them by teaching again with `supersedes` or `same_as`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) closest: Vec<ClosestLesson>,
+    pub closest: Vec<ClosestLesson>,
     /// The phrases that were left out because they are too general.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) ignored_phrases: Vec<String>,
+    pub ignored_phrases: Vec<String>,
     /// After a confirmation, the phrases that the known lesson lacks. Teaching again with `supersedes` adds them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) unstored_phrases: Vec<String>,
+    pub unstored_phrases: Vec<String>,
     /// The passages of the stored lesson in which a placeholder stands for something that was removed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) redacted_passages: Vec<String>,
+    pub redacted_passages: Vec<String>,
     /// Up to 8 invisible characters that the text had and a lesson cannot hold, such as `U+200C` in Persian words.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) dropped_characters: Vec<String>,
+    pub dropped_characters: Vec<String>,
     /// After a rule, the ids of the bank's rules that the briefing has no room for. The new one may be among them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) rules_left_out: Vec<String>,
+    pub rules_left_out: Vec<String>,
     /// In a sandbox that cannot push to its team, the file in the working tree that has the lesson. It must be committed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) file: Option<String>,
+    pub file: Option<String>,
 }
 
 /// A known lesson that resembles a new one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct ClosestLesson {
+pub struct ClosestLesson {
     /// The full lesson id.
     pub id: String,
     /// Its advice.
@@ -255,7 +253,7 @@ pub(crate) struct ClosestLesson {
 }
 
 impl SupersedeResponse {
-    pub(crate) fn of(taught: TeachResponse) -> Self {
+    pub fn of(taught: TeachResponse) -> Self {
         Self {
             taught,
             superseded: None,
@@ -282,24 +280,23 @@ impl SupersedeResponse {
     }
 
     /// The lesson that the bank has for the text.
-    pub(crate) fn stored_id(&self) -> Option<LessonId> {
+    pub fn stored_id(&self) -> Option<LessonId> {
         self.taught.merged_into.as_ref().unwrap_or(&self.taught.id).parse().ok()
     }
 
-    pub(crate) fn set_superseded(&mut self, lessons: Vec<SupersededLesson>) {
+    pub fn set_superseded(&mut self, lessons: Vec<SupersededLesson>) {
         let mut lessons = lessons.into_iter();
         self.superseded = lessons.next();
         self.also_superseded = lessons.collect();
     }
 
-    pub(crate) fn all_superseded(&self) -> impl Iterator<Item = &SupersededLesson> {
+    pub fn all_superseded(&self) -> impl Iterator<Item = &SupersededLesson> {
         self.superseded.iter().chain(&self.also_superseded)
     }
 }
 
 /// The lesson that a `teach` request replaced.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct SupersededLesson {
     /// The full lesson id.
     pub id: String,
@@ -311,16 +308,16 @@ pub struct SupersededLesson {
 }
 
 impl SupersededLesson {
-    pub(crate) fn new(id: String, effect: SupersedeEffect) -> Self {
+    pub fn new(id: String, effect: SupersedeEffect) -> Self {
         Self { id, effect, reason: None }
     }
 
-    pub(crate) fn unchanged(id: &LessonId, reason: &str) -> Self {
+    pub fn unchanged(id: &LessonId, reason: &str) -> Self {
         Self { id: id.to_string(), effect: SupersedeEffect::Unchanged, reason: Some(reason.to_owned()) }
     }
 
     /// The effect in words, as the end of a sentence about the lesson.
-    pub(crate) fn outcome(&self) -> String {
+    pub fn outcome(&self) -> String {
         match (self.effect, &self.reason) {
             (SupersedeEffect::Withdrawn, _) => "is withdrawn".to_owned(),
             (SupersedeEffect::Unchanged, Some(reason)) => format!("is unchanged: {reason}"),
@@ -332,7 +329,6 @@ impl SupersededLesson {
 /// What superseding did to the old lesson.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum SupersedeEffect {
     /// It is no longer recalled from its bank.
     Withdrawn,
@@ -341,11 +337,11 @@ pub enum SupersedeEffect {
 }
 
 /// As for any other write, a public bank is never chosen implicitly.
-pub(crate) fn implicit_public_bank(name: &str) -> ApiError {
+pub fn implicit_public_bank(name: &str) -> ApiError {
     let remedy = "name the bank for the correction with --bank";
     ApiError::refused(format!("the old lesson is in the public bank '{name}': {remedy}"))
 }
 
-pub(crate) fn not_retired(old: &str, successor: &str, error: &ApiError) -> ApiError {
+pub fn not_retired(old: &str, successor: &str, error: &ApiError) -> ApiError {
     ApiError::new(error.code, format!("lesson {successor} was stored, but {old} was not superseded: {error}"))
 }

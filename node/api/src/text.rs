@@ -3,12 +3,12 @@
 use super::short_id;
 
 /// The last line of a block of lessons.
-pub(crate) const FOOTER: &str = "END FOLKLORE";
+pub const FOOTER: &str = "END FOLKLORE";
 /// Starts each line of a lesson's own text.
-pub(crate) const QUOTE: &str = "| ";
+pub const QUOTE: &str = "| ";
 
 /// Adds a line of Folklore's own after the quoted text of the lesson `id`, if a block in `text` has that lesson.
-pub(crate) fn add_remark(text: &mut String, id: &str, remark: &str) {
+pub fn add_remark(text: &mut String, id: &str, remark: &str) {
     let label = format!("\n[{}]\n", short_id(id));
     let Some(start) = text.find(&label).map(|at| at + label.len()) else { return };
     let quoted = text[start..].split_inclusive('\n').take_while(|line| line.starts_with(QUOTE));
@@ -17,6 +17,6 @@ pub(crate) fn add_remark(text: &mut String, id: &str, remark: &str) {
 }
 
 /// Replaces each run of white space by one space, since quotations are compared without regard to it.
-pub(crate) fn single_spaced(text: &str) -> String {
+pub fn single_spaced(text: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }

@@ -4,12 +4,12 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The limit on the checkpoints or threads in one page.
-pub(crate) const MAX_THREAD_PAGE: usize = 1000;
+pub const MAX_THREAD_PAGE: usize = 1000;
 
 /// Content-addressed bytes.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct ThreadChunk {
+pub struct ThreadChunk {
     /// The first 32 hex digits of the SHA-256 of the number of `refs` (2 bytes, big endian), their bytes and the data.
     pub id: String,
     /// The ids of up to 512 chunks that this one needs.
@@ -23,7 +23,7 @@ pub(crate) struct ThreadChunk {
 /// A checkpoint to store.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct NewCheckpoint {
+pub struct NewCheckpoint {
     /// Empty for the outermost graph.
     #[serde(default)]
     pub namespace: String,
@@ -45,7 +45,7 @@ pub(crate) struct NewCheckpoint {
 /// A batch of pending writes to store.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct NewWrites {
+pub struct NewWrites {
     /// The checkpoint's namespace.
     #[serde(default)]
     pub namespace: String,
@@ -62,7 +62,7 @@ pub(crate) struct NewWrites {
 /// A condition of a write.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct ExpectedLatest {
+pub struct ExpectedLatest {
     /// The namespace.
     #[serde(default)]
     pub namespace: String,
@@ -73,7 +73,7 @@ pub(crate) struct ExpectedLatest {
 /// Names a checkpoint.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct CheckpointName {
+pub struct CheckpointName {
     /// Its namespace.
     #[serde(default)]
     pub namespace: String,
@@ -84,7 +84,7 @@ pub(crate) struct CheckpointName {
 /// Request body of `threads/write`, which stores everything or nothing. It is safe to repeat.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct WriteThreadRequest {
+pub struct WriteThreadRequest {
     /// Name or id of the private bank whose members get copies. If omitted, a new thread stays on this node.
     pub bank: Option<String>,
     /// Names the thread in its bank and environment: up to 64 letters, digits and dashes, or 51 outside production.
@@ -110,7 +110,7 @@ pub(crate) struct WriteThreadRequest {
 
 /// Response of `threads/write` and `threads/delete`, sent once the change is durable.
 #[derive(Debug, Serialize, JsonSchema)]
-pub(crate) struct ThreadGeneration {
+pub struct ThreadGeneration {
     /// The number of times that the thread was deleted.
     pub generation: u32,
 }
@@ -118,7 +118,7 @@ pub(crate) struct ThreadGeneration {
 /// Request body of `threads/read`, which returns checkpoints, newest first.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct ReadThreadRequest {
+pub struct ReadThreadRequest {
     /// Name or id of a private bank. Defaults to the default bank.
     pub bank: Option<String>,
     /// Names the thread in its bank.
@@ -147,7 +147,7 @@ pub(crate) struct ReadThreadRequest {
 
 /// A stored batch of pending writes.
 #[derive(Debug, Serialize, JsonSchema)]
-pub(crate) struct StoredWrites {
+pub struct StoredWrites {
     /// The ids of the chunks that it needs.
     pub refs: Vec<String>,
     /// In base64.
@@ -156,7 +156,7 @@ pub(crate) struct StoredWrites {
 
 /// A stored checkpoint.
 #[derive(Debug, Serialize, JsonSchema)]
-pub(crate) struct StoredCheckpoint {
+pub struct StoredCheckpoint {
     /// Its namespace.
     pub namespace: String,
     /// Its id.
@@ -174,7 +174,7 @@ pub(crate) struct StoredCheckpoint {
 /// What damage to its file has cost a thread.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum ThreadLoss {
+pub enum ThreadLoss {
     /// Entries before the latest checkpoint.
     History,
     /// The newest entries, so that the thread has fallen back to an earlier state.
@@ -183,7 +183,7 @@ pub(crate) enum ThreadLoss {
 
 /// Response of `threads/read`.
 #[derive(Debug, Default, Serialize, JsonSchema)]
-pub(crate) struct ThreadPage {
+pub struct ThreadPage {
     /// The number of times that the thread was deleted.
     pub generation: u32,
     /// The id of the latest checkpoint in the request's namespace, or else in the empty one.
@@ -207,7 +207,7 @@ pub(crate) struct ThreadPage {
 /// Request body of `threads/chunks`.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct ThreadChunksRequest {
+pub struct ThreadChunksRequest {
     /// Name or id of a private bank. Defaults to the default bank.
     pub bank: Option<String>,
     /// Names the thread in its bank.
@@ -221,7 +221,7 @@ pub(crate) struct ThreadChunksRequest {
 
 /// Response of `threads/chunks`.
 #[derive(Debug, Serialize, JsonSchema)]
-pub(crate) struct ThreadChunks {
+pub struct ThreadChunks {
     /// Depth first, and about 4 MiB at most.
     pub chunks: Vec<ThreadChunk>,
 }
@@ -229,7 +229,7 @@ pub(crate) struct ThreadChunks {
 /// Request body of `threads/delete`, which also deletes the state log with that key.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct DeleteThreadRequest {
+pub struct DeleteThreadRequest {
     /// Name or id of a private bank. Defaults to the default bank.
     pub bank: Option<String>,
     /// Names the thread in its bank.
@@ -239,7 +239,7 @@ pub(crate) struct DeleteThreadRequest {
 /// Request body of `threads/list`.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct ListThreadsRequest {
+pub struct ListThreadsRequest {
     /// Name or id of a private bank. Defaults to the default bank.
     pub bank: Option<String>,
     /// The `next` of the previous page.
@@ -250,7 +250,7 @@ pub(crate) struct ListThreadsRequest {
 
 /// A thread on this node.
 #[derive(Debug, Serialize, JsonSchema)]
-pub(crate) struct ListedThread {
+pub struct ListedThread {
     /// Its key.
     pub key: String,
     /// The time of its newest entry, in milliseconds since 1970.
@@ -261,7 +261,7 @@ pub(crate) struct ListedThread {
 
 /// Response of `threads/list`.
 #[derive(Debug, Serialize, JsonSchema)]
-pub(crate) struct ThreadList {
+pub struct ThreadList {
     /// Most recently written first.
     pub threads: Vec<ListedThread>,
     /// The cursor of the next page, if there is one.
@@ -274,7 +274,7 @@ pub(crate) struct ThreadList {
 
 /// The threads on a node.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct ThreadCounts {
+pub struct ThreadCounts {
     /// Their number, without the deleted ones.
     pub count: u64,
     /// The size of their files.

@@ -57,7 +57,7 @@ type CredentialFields = ([u8; 32], Vec<Vec<u8>>);
 
 /// What lets a ticket's holder prove an invitation to any member, without the owner.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Credential {
+pub struct Credential {
     /// The seed of the invitation's key.
     pub seed: [u8; 32],
     /// The rotations of the owner's key, and the record that publishes `terms`.
@@ -114,21 +114,21 @@ impl Ticket {
         &self.addresses
     }
 
-    pub(crate) fn with_credential(self, credential: Credential) -> Result<Self, TicketError> {
+    pub fn with_credential(self, credential: Credential) -> Result<Self, TicketError> {
         // Reading it back applies the size limit and verifies the records.
         Self { credential: Some(credential), ..self }.to_string().parse()
     }
 
-    pub(crate) fn credential(&self) -> Option<&Credential> {
+    pub fn credential(&self) -> Option<&Credential> {
         self.credential.as_ref()
     }
 
     /// Whether it has an invitation that can no longer be redeemed at `now_ms`.
-    pub(crate) fn is_expired(&self, now_ms: u64) -> bool {
+    pub fn is_expired(&self, now_ms: u64) -> bool {
         self.credential().and_then(|it| it.terms.expires_at_ms).is_some_and(|end| now_ms >= end)
     }
 
-    pub(crate) fn without_peer(mut self, peer: &AuthorId) -> Self {
+    pub fn without_peer(mut self, peer: &AuthorId) -> Self {
         self.addresses.retain(|address| !address.to_string().ends_with(&format!("/p2p/{peer}")));
         self
     }

@@ -10,7 +10,7 @@ const SEPARATOR: &str = "+";
 
 /// The ticket of an ordinary bank, or tickets for different shards of one bank.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Tickets {
+pub struct Tickets {
     first: Ticket,
     others: Vec<Ticket>,
 }

@@ -8,7 +8,7 @@ use super::ClosestLesson;
 /// Request body of `tidy`, `tidy/ask`, `tidy/undo` and `tidy/proposal`: the lessons of a pass.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct TidyRequest {
+pub struct TidyRequest {
     /// The project's name or git remote.
     pub project: String,
     /// Other names that its lessons may be stored under.
@@ -25,7 +25,7 @@ pub(crate) struct TidyRequest {
 
 /// How many lessons await the pass. A lesson may have several reasons.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct TidyBacklog {
+pub struct TidyBacklog {
     /// Lessons with any reason.
     pub total: u64,
     /// Lessons that resemble another.
@@ -40,7 +40,7 @@ pub(crate) struct TidyBacklog {
 
 /// Response of `tidy`: the next batch of work.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct TidyWork {
+pub struct TidyWork {
     /// What awaits the pass, this batch included.
     pub backlog: TidyBacklog,
     /// The further lessons that `all` would add.
@@ -55,7 +55,7 @@ pub(crate) struct TidyWork {
 
 /// A lesson that awaits a decision.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct NominatedLesson {
+pub struct NominatedLesson {
     /// The full lesson id.
     pub id: String,
     /// Untrusted.
@@ -67,7 +67,7 @@ pub(crate) struct NominatedLesson {
 /// A model's decisions. Lessons are named by id or id prefix.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct TidyPlan {
+pub struct TidyPlan {
     /// The lessons to merge, correct, complete or remove.
     pub changes: Vec<TidyChange>,
     /// The lessons that are sound.
@@ -79,7 +79,7 @@ pub(crate) struct TidyPlan {
 /// Replaces some lessons by one, or removes them.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct TidyChange {
+pub struct TidyChange {
     /// The lessons.
     pub ids: Vec<String>,
     /// The new advice. Defaults to that of the first lesson.
@@ -104,7 +104,7 @@ impl TidyChange {
 /// Request body of `tidy/apply`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct ApplyPlanRequest {
+pub struct ApplyPlanRequest {
     /// The request that gave the work.
     pub pass: TidyRequest,
     /// The decisions.
@@ -116,7 +116,7 @@ pub(crate) struct ApplyPlanRequest {
 
 /// Response of `tidy/apply`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct AppliedPlan {
+pub struct AppliedPlan {
     /// False for a preview.
     pub applied: bool,
     /// The changes, without those that would change nothing.
@@ -131,7 +131,7 @@ pub(crate) struct AppliedPlan {
 
 /// A change as it is stored, after redaction.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct DescribedChange {
+pub struct DescribedChange {
     /// The lessons that go.
     pub old: Vec<ClosestLesson>,
     /// The advice that takes their place. Null for a removal.
@@ -150,7 +150,7 @@ pub(crate) struct DescribedChange {
 
 /// Response of `tidy/ask`.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct ModelPlan {
+pub struct ModelPlan {
     /// The configured model's plan for the next batch. Null while the model works: repeat the request.
     pub plan: Option<TidyPlan>,
     /// The invalid decisions that were taken out of it.
@@ -159,7 +159,7 @@ pub(crate) struct ModelPlan {
 
 /// Response of `tidy/undo`.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct UndonePass {
+pub struct UndonePass {
     /// The number of the pass's lessons that were withdrawn.
     pub withdrawn: u64,
     /// The number of earlier lessons that are current again.
@@ -170,7 +170,7 @@ pub(crate) struct UndonePass {
 
 /// Response of `tidy/proposal`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct TidyProposal {
+pub struct TidyProposal {
     /// A Markdown list item for each current lesson that a pass proposed for AGENTS.md.
     pub lines: Vec<String>,
 }

@@ -10,7 +10,7 @@ use super::TimeMs;
     Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema, clap::ValueEnum,
 )]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum TokenScope {
+pub enum TokenScope {
     /// Recall, show and list.
     Read,
     /// Also teach, rate, record runs and upload.
@@ -21,7 +21,7 @@ pub(crate) enum TokenScope {
 }
 
 impl TokenScope {
-    pub(crate) fn as_str(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             Self::Read => "read",
             Self::Write => "write",
@@ -33,7 +33,7 @@ impl TokenScope {
 /// Request body of `token/create`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct TokenCreateRequest {
+pub struct TokenCreateRequest {
     /// A unique name of up to 64 letters, digits, dots, dashes and underscores.
     pub name: String,
     /// What the token may do.
@@ -46,7 +46,7 @@ pub(crate) struct TokenCreateRequest {
 
 /// A token without its secret.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct TokenInfo {
+pub struct TokenInfo {
     /// The token's name.
     pub name: String,
     /// What the token may do.
@@ -59,7 +59,7 @@ pub(crate) struct TokenInfo {
 
 /// Response of `token/create`.
 #[derive(Serialize, Deserialize, JsonSchema)]
-pub(crate) struct CreatedToken {
+pub struct CreatedToken {
     #[serde(flatten)]
     pub info: TokenInfo,
     /// The secret, which cannot be retrieved again.
@@ -68,7 +68,7 @@ pub(crate) struct CreatedToken {
 
 /// Response of `tokens`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct TokenList {
+pub struct TokenList {
     /// The tokens, oldest first.
     pub tokens: Vec<TokenInfo>,
 }
@@ -76,7 +76,7 @@ pub(crate) struct TokenList {
 /// Request body of `token/revoke`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct TokenRevokeRequest {
+pub struct TokenRevokeRequest {
     /// The token's name.
     pub name: String,
 }

@@ -7,13 +7,13 @@ use serde::{Deserialize, Serialize};
 use super::{Author, BankLabel, LessonRuns, PlaceLabel, RoutineRecord, RunSummary, TimeMs};
 
 /// The sites that a trail lists.
-pub(crate) const MAX_TRAIL_SITES: usize = 50;
+pub const MAX_TRAIL_SITES: usize = 50;
 /// The lessons in each list of a [`LessonRanking`].
-pub(crate) const MAX_RANKED_LESSONS: usize = 5;
+pub const MAX_RANKED_LESSONS: usize = 5;
 
 /// Where a lesson comes from, and what it has done in one bank. Sentences may have commands in backticks.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct LessonTrail {
+pub struct LessonTrail {
     /// Null if this node has no record of its teaching.
     pub origin: Option<LessonOrigin>,
     /// What the published results show: for example `helps`, `hurts`, `declined`, `contested`, `undecided` or `untried`.
@@ -54,7 +54,7 @@ pub(crate) struct LessonTrail {
 
 /// A lesson's first teaching.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct LessonOrigin {
+pub struct LessonOrigin {
     /// The node that taught it. Its name may be one that it chose itself.
     pub site: Author,
     /// What it was learned from, in fixed words: for example `a corrected run` or `a person`.
@@ -72,7 +72,7 @@ pub(crate) struct LessonOrigin {
 
 /// Whether a lesson is withheld from some runs, to compare them with those that get it.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct TrialStatus {
+pub struct TrialStatus {
     /// Whether the bank has trials on.
     pub on: bool,
     /// Whether the lesson is never withheld or stopped.
@@ -85,7 +85,7 @@ pub(crate) struct TrialStatus {
 
 /// One node's runs with and without a lesson.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct SiteResults {
+pub struct SiteResults {
     /// The node. Its name may be one that it chose itself.
     pub site: Author,
     /// The ended runs on its subject that got the lesson, graded or not.
@@ -102,7 +102,7 @@ pub(crate) struct SiteResults {
 
 /// A number of graded runs, and how many of them passed.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct GradedRuns {
+pub struct GradedRuns {
     /// The runs that passed.
     pub passed: u64,
     /// All runs.
@@ -117,7 +117,7 @@ impl From<PassRate> for GradedRuns {
 
 /// Which lessons earn their tokens, by all members' published results. It is not limited to a period.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct LessonRanking {
+pub struct LessonRanking {
     /// Up to 5 lessons that help, the largest gain per token first.
     pub earning: Vec<RankedLesson>,
     /// Up to 5 lessons that do harm or show no gain, those with bad findings first, and then the most costly.
@@ -128,7 +128,7 @@ pub(crate) struct LessonRanking {
 
 /// A lesson's cost and effect in one bank.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct RankedLesson {
+pub struct RankedLesson {
     /// Lesson id.
     pub id: String,
     /// Lesson title. Untrusted.

@@ -1,6 +1,5 @@
 //! Exports and bundles.
 
-pub(crate) use folklore_formats::EXPORTED;
 use folklore_protocol::{LessonDraft, LessonKind, Outcome};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -8,12 +7,12 @@ use serde::{Deserialize, Serialize};
 use super::schema;
 
 /// Size limit of a bundle that the daemon reads.
-pub(crate) const MAX_BUNDLE_BYTES: usize = (1usize << 30).saturating_mul(64);
+pub const MAX_BUNDLE_BYTES: usize = (1usize << 30).saturating_mul(64);
 
 /// Request body of `export`.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct ExportRequest {
+pub struct ExportRequest {
     /// Only this bank. The default is all banks.
     pub bank: Option<String>,
     /// Only lessons of this kind.
@@ -37,7 +36,7 @@ pub(crate) struct ExportRequest {
 /// One line of the response of `export`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged)]
-pub(crate) enum ExportLine {
+pub enum ExportLine {
     Lesson(Box<LessonLine>),
     Held {
         /// The id of a lesson that was left out.
@@ -56,7 +55,7 @@ pub(crate) enum ExportLine {
 
 /// A lesson in the bulk format.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct LessonLine {
+pub struct LessonLine {
     /// The hash of the lesson's fields. `import` checks it if it is present.
     pub id: Option<String>,
     #[serde(flatten)]
@@ -78,7 +77,7 @@ impl LessonLine {
 /// The runs that a lesson was learned from.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
-pub(crate) struct LineEvidence {
+pub struct LineEvidence {
     #[schemars(with = "Option<schema::Outcome>")]
     pub outcome: Option<Outcome>,
     pub reward_milli: Option<i32>,
@@ -95,14 +94,14 @@ pub(crate) struct LineEvidence {
 /// Request body of `bundle/write`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct BundleRequest {
+pub struct BundleRequest {
     /// A name or id. Without it, the default bank.
     pub bank: Option<String>,
 }
 
 /// Response of `bundle/read`.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct BundleReport {
+pub struct BundleReport {
     pub bank: String,
     pub bank_name: String,
     /// Records in the bundle: the sum of the other counts.

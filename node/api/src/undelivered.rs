@@ -9,7 +9,7 @@ use super::{TimeMs, schema};
 /// What has become of a grade that had to wait.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum DeliveryState {
+pub enum DeliveryState {
     /// Its run may be at a member that is down or cut off.
     Waiting,
     /// Its run was never found.
@@ -36,7 +36,7 @@ impl DeliveryState {
 
 /// A grade that waits at this site, or the notice of one whose delivery needs a person's attention.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct UndeliveredGrade {
+pub struct UndeliveredGrade {
     /// The name that its sender gave, without secrets.
     pub run: String,
     /// Null for production.
@@ -63,7 +63,7 @@ pub struct UndeliveredCounts {
 
 impl UndeliveredCounts {
     /// The line of `status` and `doctor`. `None` if there are no such grades.
-    pub(crate) fn summary(self) -> Option<String> {
+    pub fn summary(self) -> Option<String> {
         let Self { waiting, notices } = self;
         if self == Self::default() {
             return None;

@@ -6,14 +6,14 @@ use serde::{Deserialize, Serialize};
 use super::{CaseOptions, DEFAULT_INDUCE, Shard};
 
 /// Maximum size of an upload, with its manifest.
-pub(crate) const MAX_UPLOAD_BYTES: usize = 1024 * 1024 * 1024;
+pub const MAX_UPLOAD_BYTES: usize = 1024 * 1024 * 1024;
 /// Maximum number of files in an upload.
-pub(crate) const MAX_UPLOAD_FILES: usize = 10_000;
+pub const MAX_UPLOAD_FILES: usize = 10_000;
 
 /// The first line of an upload. The bytes of the outcomes table follow it, then those of each file in order.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct UploadManifest {
+pub struct UploadManifest {
     /// The files. Each distinct first path component is imported like a path on the command line.
     pub files: Vec<UploadFile>,
     /// A table of outcome labels.
@@ -67,7 +67,7 @@ impl Default for UploadManifest {
 /// One file of an upload.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct UploadFile {
+pub struct UploadFile {
     /// A relative path without `.` or `..` components.
     pub name: String,
     /// Size in bytes.
@@ -80,7 +80,7 @@ pub(crate) struct UploadFile {
 /// Where a note file is on its machine.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct NoteOrigin {
+pub struct NoteOrigin {
     /// The tags that identify the file. Importing it again withdraws the lessons with these that it no longer has.
     pub file: Vec<String>,
     /// A tag with the file's name.

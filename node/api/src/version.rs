@@ -8,13 +8,13 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 /// What `--version` prints after the program's name.
-pub(crate) static TEXT: LazyLock<String> = LazyLock::new(|| Build::current().to_string());
+pub static TEXT: LazyLock<String> = LazyLock::new(|| Build::current().to_string());
 
 static CURRENT: OnceLock<Build> = OnceLock::new();
 
 /// All fields are absent for a daemon from before builds were recorded.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(crate) struct Build {
+pub struct Build {
     pub version: Option<String>,
     pub commit: Option<String>,
     /// Seconds since 1970.

@@ -9,7 +9,7 @@ use super::{BankLabel, GivenPrecedent, JobView, PrecedentCase, RunCost, RunSumma
 /// Request body of `hook/why`.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct WhyRequest {
+pub struct WhyRequest {
     /// A conversation's name, the start of its id or of its client's session id, a run's name or id, or a case's id.
     /// Without it, the latest conversation.
     pub conversation: Option<String>,
@@ -19,7 +19,7 @@ pub(crate) struct WhyRequest {
 
 /// Response of `hook/why`. All text is redacted and untrusted.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct WhyResponse {
+pub struct WhyResponse {
     /// Null if hooks recorded no conversation of the project, or if the request names a run of `begin` and `end`.
     pub conversation: Option<ConversationReport>,
     /// What became of that conversation or run.
@@ -36,7 +36,7 @@ pub(crate) struct WhyResponse {
 /// A run's outcome, its model jobs and its lessons.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "WhyRun")]
-pub(crate) struct RunReport {
+pub struct RunReport {
     /// The name that its agent gave it, or else the start of its id.
     pub name: String,
     pub summary: RunSummary,
@@ -99,7 +99,7 @@ pub(crate) struct RunReport {
 
 /// What a conversation was given and asked, and what its errors taught.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct ConversationReport {
+pub struct ConversationReport {
     pub id: String,
     pub agent: String,
     pub project: String,
@@ -140,7 +140,7 @@ pub(crate) struct ConversationReport {
 
 /// A lesson's id and title.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct LessonName {
+pub struct LessonName {
     pub id: String,
     /// Empty if the lesson was erased.
     pub title: String,
@@ -148,7 +148,7 @@ pub(crate) struct LessonName {
 
 /// A lesson with the bank in which a conversation met it.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct LessonInBank {
+pub struct LessonInBank {
     pub lesson: LessonName,
     /// Bank id.
     pub bank: String,
@@ -156,7 +156,7 @@ pub(crate) struct LessonInBank {
 
 /// A lesson that was selected for a conversation.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct GivenLesson {
+pub struct GivenLesson {
     pub lesson: LessonName,
     /// Id of the bank that it came from.
     #[serde(default)]
@@ -175,7 +175,7 @@ pub(crate) struct GivenLesson {
 /// What came of a selected lesson.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum GivenState {
+pub enum GivenState {
     /// It was injected, and its error did not occur.
     Injected,
     /// Its error occurred, and the later steps did not show whether its fix works.
@@ -190,7 +190,7 @@ pub(crate) enum GivenState {
 
 /// A lesson that is kept from a conversation.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct SetAsideLesson {
+pub struct SetAsideLesson {
     pub lesson: LessonName,
     pub reason: SetAsideReason,
     /// What the reason refers to. May be empty.
@@ -205,7 +205,7 @@ pub(crate) struct SetAsideLesson {
 
 /// A lesson whose scope does not include a conversation.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct OutOfScopeLesson {
+pub struct OutOfScopeLesson {
     pub lesson: LessonName,
     /// The system or team that it is for.
     pub scope: String,
@@ -214,7 +214,7 @@ pub(crate) struct OutOfScopeLesson {
 /// Why a lesson is kept from a conversation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum SetAsideReason {
+pub enum SetAsideReason {
     /// It is a temporary note. The detail is its last day.
     Expired,
     /// The detail is the id of the lesson that replaces it.
@@ -246,7 +246,7 @@ pub(crate) enum SetAsideReason {
 
 /// A request to the agent for a lesson.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct RequestReport {
+pub struct RequestReport {
     pub episode: String,
     pub step: u32,
     /// The error, or what the user said.
@@ -259,7 +259,7 @@ pub(crate) struct RequestReport {
 
 /// One error of a conversation, however often it occurred.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct ErrorReport {
+pub struct ErrorReport {
     /// The first step that had it.
     pub step: u32,
     pub action: String,
@@ -275,7 +275,7 @@ pub(crate) struct ErrorReport {
 /// What became of an error or a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Reason {
+pub enum Reason {
     /// The agent, a reflection or a person wrote the lesson.
     Answered,
     /// The agent was asked and wrote nothing.

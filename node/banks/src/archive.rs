@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_api::ApiError;
 use folklore_protocol::{
     BankId, Outcome, RunDigest,
     attempts::{Attempt, MAX_GIVEN_RUN_BYTES},
@@ -17,15 +18,13 @@ use folklore_store::{
     },
 };
 
-use crate::api::ApiError;
-
 /// The most runs in one comparison.
 pub const MAX_GROUP: usize = 6;
 /// Total size of the runs loaded for one comparison: room for a maximal run of each outcome.
-pub(crate) const MAX_COMPARED_BYTES: u64 = 2 * MAX_RUN_BYTES as u64;
+pub const MAX_COMPARED_BYTES: u64 = 2 * MAX_RUN_BYTES as u64;
 
 /// The forms in which a task may be stored: verbatim, without credentials, and fully redacted.
-pub(crate) fn stored_forms(task: &str) -> BTreeSet<String> {
+pub fn stored_forms(task: &str) -> BTreeSet<String> {
     let task = normalise(task, Lines::Many);
     let clean = [Classes::CREDENTIAL, Classes::ALL].map(|classes| redact(&task, classes).text.into_owned());
     clean.into_iter().chain([task]).collect()
@@ -33,7 +32,7 @@ pub(crate) fn stored_forms(task: &str) -> BTreeSet<String> {
 
 /// Why a finished run could not be loaded.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum LoadError {
+pub enum LoadError {
     #[error("run {} is no longer stored", digest_hex(.0))]
     Missing(RunDigest),
     #[error("run {} cannot be decoded: {}", digest_hex(.0), .1)]
@@ -54,19 +53,19 @@ impl From<LoadError> for ApiError {
 }
 
 /// A run's storage key. It includes the bank, so the same run is not a duplicate in another bank.
-pub(crate) fn run_in_bank(bank: &BankId, digest: &RunDigest) -> RunDigest {
+pub fn run_in_bank(bank: &BankId, digest: &RunDigest) -> RunDigest {
     let mut hasher = blake3::Hasher::new_derive_key("folklore 2026 run in bank v1");
     hasher.update(&bank.0).update(digest);
     *hasher.finalize().as_bytes()
 }
 
 /// A task's storage key. It includes the bank, so runs of one bank are never evidence in another.
-pub(crate) fn task_in_bank(bank: &BankId, task_key: &str) -> String {
+pub fn task_in_bank(bank: &BankId, task_key: &str) -> String {
     format!("{}/{task_key}", bank.to_string().get(..16).unwrap_or_default())
 }
 
 /// The row that stores `run` under the storage key `digest`, or labels the unlabelled run stored there.
-pub(crate) fn row(bank: &BankId, digest: RunDigest, run: &Run) -> RunRow {
+pub fn row(bank: &BankId, digest: RunDigest, run: &Run) -> RunRow {
     RunRow {
         digest,
         task_key: task_in_bank(bank, &run.task_key),
@@ -76,18 +75,18 @@ pub(crate) fn row(bank: &BankId, digest: RunDigest, run: &Run) -> RunRow {
     }
 }
 
-pub(crate) fn decode(row: &RunRow) -> Result<Run, LoadError> {
+pub fn decode(row: &RunRow) -> Result<Run, LoadError> {
     canonical::decode::<Run, MAX_RUN_BYTES>(&row.bytes).map_err(|error| LoadError::Corrupt(row.digest, error))
 }
 
 /// Loads a run and the storage key of its task.
-pub(crate) fn load(store: &Store, digest: &RunDigest) -> Result<(Run, String), LoadError> {
+pub fn load(store: &Store, digest: &RunDigest) -> Result<(Run, String), LoadError> {
     let row = store.run(digest)?.ok_or(LoadError::Missing(*digest))?;
     Ok((decode(&row)?, row.task_key))
 }
 
 /// Erases runs, and warns of the places that may still hold their text.
-pub(crate) fn erase(store: &Store, digests: &[RunDigest]) -> Result<Vec<String>, ApiError> {
+pub fn erase(store: &Store, digests: &[RunDigest]) -> Result<Vec<String>, ApiError> {
     let erased = store.erase_runs(digests)?;
     let pending = erased.not_rewritten.iter().map(|error| format!("the text stays on disk until compaction: {error}"));
     let copies = erased.copies.iter().map(|name| format!("{name} in the store may contain the text: delete it"));
@@ -97,7 +96,7 @@ pub(crate) fn erase(store: &Store, digests: &[RunDigest]) -> Result<Vec<String>,
 /// Chooses up to `limit` runs of a task to contrast, without loading any. Empty unless one succeeded and one failed.
 ///
 /// `pending` are outcomes that are not committed yet. Local runs are preferred to `remote` ones, then low digests.
-pub(crate) fn contrast_group<'a>(
+pub fn contrast_group<'a>(
     store: &Store,
     task: &str,
     limit: usize,
@@ -146,7 +145,7 @@ fn limit_size(solved: &mut Vec<RunDigest>, others: &mut Vec<RunDigest>, bytes: i
 }
 
 /// Greedily keeps the runs whose sizes fit into `budget`.
-pub(crate) fn retain_within(runs: &mut Vec<RunDigest>, mut budget: u64, bytes: impl Fn(&RunDigest) -> u64) {
+pub fn retain_within(runs: &mut Vec<RunDigest>, mut budget: u64, bytes: impl Fn(&RunDigest) -> u64) {
     runs.retain(|digest| budget.checked_sub(bytes(digest)).inspect(|left| budget = *left).is_some());
 }
 

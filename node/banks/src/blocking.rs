@@ -2,14 +2,13 @@
 
 use std::sync::Arc;
 
+use folklore_api::{ApiError, ApiResult};
 use parking_lot::{Condvar, Mutex};
 use tokio::{sync::RwLock, task::JoinError};
 
-use crate::api::{ApiError, ApiResult};
-
 /// The services' blocking tasks. Each holds a read lock until it ends, even if its request was cancelled.
 #[derive(Clone, Default)]
-pub(crate) struct BlockingPool(Arc<RwLock<()>>);
+pub struct BlockingPool(Arc<RwLock<()>>);
 
 impl BlockingPool {
     /// Calls `work` with `service` on a blocking thread.
@@ -31,18 +30,18 @@ impl BlockingPool {
         self.0.try_write().is_ok()
     }
 
-    pub fn panicked(_: JoinError) -> ApiError {
+    pub(crate) fn panicked(_: JoinError) -> ApiError {
         ApiError::failed("the request failed inside the daemon; see its log")
     }
 }
 
 /// Lets a limited number of blocking threads through at once.
-pub(crate) struct ThreadLimit {
+pub struct ThreadLimit {
     free: Mutex<usize>,
     freed: Condvar,
 }
 
-pub(crate) struct Turn<'a>(&'a ThreadLimit);
+pub struct Turn<'a>(&'a ThreadLimit);
 
 impl ThreadLimit {
     pub const fn new(width: usize) -> Self {
@@ -65,6 +64,6 @@ impl Drop for Turn<'_> {
 }
 
 /// Awaits `future` on one of the runtime's blocking threads.
-pub(crate) fn wait<T>(future: impl Future<Output = T>) -> T {
+pub fn wait<T>(future: impl Future<Output = T>) -> T {
     tokio::runtime::Handle::current().block_on(future)
 }

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_api::ApiResult;
+use folklore_formats::brief;
 use folklore_protocol::{AuthorId, BankId, SearchHits};
 use folklore_store::storage::{bank::BankInfo, shard::ShardName};
 use futures::future::join_all;
@@ -13,7 +15,6 @@ use super::{
     shard_copy::{Gap, Replies},
     shard_probe::{Probe, ProbeReply},
 };
-use crate::{api::ApiResult, privacy::sanitize::brief};
 
 const PROBE_DEADLINE_MS: u64 = 1_000;
 
@@ -72,7 +73,7 @@ impl Banks {
 }
 
 /// The cause of a gap in this node's copy, and its remedy.
-pub(crate) fn describe_gap(gap: &Gap, name: ShardName<'_>) -> String {
+pub fn describe_gap(gap: &Gap, name: ShardName<'_>) -> String {
     match gap {
         Gap::Downloading => "this node is still downloading its copy".to_owned(),
         Gap::NoSource => format!("this node has found no complete copy to download. {}", restore_remedy(name)),
@@ -89,7 +90,7 @@ pub(crate) fn describe_gap(gap: &Gap, name: ShardName<'_>) -> String {
 }
 
 /// What to do about a shard of which no complete copy can be reached.
-pub(crate) fn restore_remedy(name: ShardName<'_>) -> String {
+pub fn restore_remedy(name: ShardName<'_>) -> String {
     format!(
         "Start a holder that has the shard. If there is none, run 'folklore bank join TICKET --shard {}/{} --import \
          CORPUS' on a running or new holder, or give --assume-complete instead of --import to go on without the \

@@ -12,7 +12,7 @@ const IDS_PER_RECORD: usize = 14;
 
 /// The order of variants is part of the format.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum ErasedId {
+pub enum ErasedId {
     /// A finished run or an imported case, by its storage key.
     Run([u8; 32]),
     /// A conversation, by the hash of its id.
@@ -25,7 +25,7 @@ pub(crate) enum ErasedId {
 
 /// The order of fields is part of the format.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ErasedRuns {
+pub struct ErasedRuns {
     /// A conversation that has begun later is another one, even if it has an erased one's name.
     pub at_ms: u64,
     pub ids: Vec<ErasedId>,

@@ -1,21 +1,18 @@
 //! How a member finds the node that has a run, and hands it a grade. The order of variants and fields is part of the
 //! wire format.
 
+use folklore_api::ApiResult;
+use folklore_events::NameHash;
 use folklore_protocol::BankId;
+use folklore_scope::{Environment, environment};
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    api::ApiResult,
-    conversations::run_names::NameHash,
-    environment::{self, Environment},
-};
-
 /// An X25519 public key.
-pub(crate) type ExchangeKey = [u8; 32];
+pub type ExchangeKey = [u8; 32];
 
 /// The run that a grade is for.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-pub(crate) struct RunQuery {
+pub struct RunQuery {
     pub name: NameHash,
     /// The run's project in its environment, or a mark that selects the other parts of a gateway's run. Earlier
     /// releases match no mark.
@@ -49,7 +46,7 @@ fn recorded_mark(environment: Environment) -> NameHash {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) enum GradeQuestion {
+pub enum GradeQuestion {
     /// Answered with an [`GradeOffer`] by each member that has the run.
     Find(RunQuery),
     /// A part of the encrypted grade for an offer. Answered with bytes: none, or after the last part the encrypted result.
@@ -59,11 +56,11 @@ pub(crate) enum GradeQuestion {
 }
 
 /// A member lists at most this many runs of one name.
-pub(crate) const MAX_NAMESAKES: usize = 8;
+pub const MAX_NAMESAKES: usize = 8;
 
 /// Asks for all runs of a name.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct NamesakesQuery {
+pub struct NamesakesQuery {
     pub run: RunQuery,
     pub environment: String,
     /// How long the grade has waited. A younger run only reuses the name.
@@ -72,7 +69,7 @@ pub(crate) struct NamesakesQuery {
 
 /// The runs that have one name at a member. Ages do not depend on how its clock is set.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Namesakes {
+pub struct Namesakes {
     /// The latest first.
     pub runs: Vec<Namesake>,
     /// The number of earlier ones.
@@ -86,7 +83,7 @@ pub(crate) struct Namesakes {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Namesake {
+pub struct Namesake {
     /// In hex. A grade for it reaches this run alone.
     pub id: String,
     /// The time since it began.
@@ -99,7 +96,7 @@ pub(crate) struct Namesake {
 
 /// A member's offer to take one grade for a run that it has.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-pub(crate) struct GradeOffer {
+pub struct GradeOffer {
     pub key: ExchangeKey,
     /// The time since the run began, or since the latest step of a gateway's run. It does not depend on how
     /// the member's clock is set.
@@ -107,7 +104,7 @@ pub(crate) struct GradeOffer {
 }
 
 /// Answers these questions for the engine, which does not know conversations.
-pub(crate) trait GradeReceiver: Send + Sync {
+pub trait GradeReceiver: Send + Sync {
     /// The reply's payload, or `None` if there is nothing to report. Blocks.
     fn answer(&self, bank: BankId, question: GradeQuestion) -> ApiResult<Option<Vec<u8>>>;
 }

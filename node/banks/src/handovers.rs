@@ -18,20 +18,20 @@ const EXTENSION_KIND: u32 = 4;
 const MAX_PAYLOAD_BYTES: usize = 512;
 
 /// The id of a run or a copy that is the same on every node.
-pub(crate) fn branch_id(me: &AuthorId, run: &RunInfo) -> RunId {
+pub fn branch_id(me: &AuthorId, run: &RunInfo) -> RunId {
     if run.copy_of.is_some() { run.id } else { RunId::of_copy(me, &RunKey(run.id.0)) }
 }
 
 /// The payload of a non-critical extension claim about one of the author's own runs. The order of variants and fields
 /// is part of the format.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-pub(crate) enum Handover {
+pub enum Handover {
     TookOver(RunKey, Takeover),
     Ended(RunKey, End),
 }
 
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-pub(crate) struct Takeover {
+pub struct Takeover {
     /// The branch that is replaced.
     pub parent: RunId,
     /// The number of inherited steps.
@@ -41,7 +41,7 @@ pub(crate) struct Takeover {
 }
 
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-pub(crate) struct End {
+pub struct End {
     pub outcome: Outcome,
     pub steps: u32,
 }
@@ -59,7 +59,7 @@ impl Handover {
 
 /// The handovers of all authors in one bank, by branch.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Handovers {
+pub struct Handovers {
     takeovers: BTreeMap<RunId, (Record, Takeover)>,
     ends: BTreeMap<RunId, (Record, End)>,
     children: BTreeMap<RunId, BTreeSet<RunId>>,
@@ -95,7 +95,7 @@ fn keep_first<T>(claims: &mut BTreeMap<RunId, (Record, T)>, id: RunId, record: &
 
 /// A branch that has a record.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct RecordedBranch {
+pub struct RecordedBranch {
     pub id: RunId,
     pub node: AuthorId,
     /// `None` for the branch with which the run began.
@@ -110,7 +110,7 @@ impl RecordedBranch {
 }
 
 /// The handovers that a bank's roster admits.
-pub(crate) struct HandoverChain {
+pub struct HandoverChain {
     pub handovers: Arc<Handovers>,
     pub roster: Arc<Roster>,
 }

@@ -5,6 +5,8 @@ use std::{
     sync::Arc,
 };
 
+use folklore_api::{self as api, ApiResult, TimeMs};
+use folklore_privacy::redacted;
 use folklore_protocol::{Access, AuthorId, AuthorUsage, Denial, InvitationState, Roster, Status};
 use folklore_store::storage::bank::BankInfo;
 
@@ -14,13 +16,9 @@ use super::{
     service::Banks,
     views::{to_author, voice_name},
 };
-use crate::{
-    api::{self, ApiResult, TimeMs},
-    privacy::sanitize::redacted,
-};
 
 /// A bank's roster, with the authors and peers that this node has seen in it.
-pub(crate) struct Members {
+pub struct Members {
     pub bank: BankInfo,
     pub roster: Arc<Roster>,
     pub authors: BTreeMap<AuthorId, AuthorUsage>,
@@ -30,12 +28,12 @@ pub(crate) struct Members {
 
 impl Members {
     /// Blocks.
-    pub(crate) fn of(banks: &Banks, bank: BankInfo) -> ApiResult<Self> {
+    pub fn of(banks: &Banks, bank: BankInfo) -> ApiResult<Self> {
         Self::at(banks, bank, &wait(banks.engine.snapshot())?)
     }
 
     /// Blocks.
-    pub(crate) fn at(banks: &Banks, bank: BankInfo, snapshot: &Snapshot) -> ApiResult<Self> {
+    pub fn at(banks: &Banks, bank: BankInfo, snapshot: &Snapshot) -> ApiResult<Self> {
         let (mut peers, roster) = (wait(banks.engine.bank_peers(bank.id))?, banks.roster(&bank));
         // To a removed node, members act as if they lacked the bank. The owner cannot have left it.
         let owner = snapshot.peers.iter().find(|peer| peer.id == roster.owner());
@@ -104,7 +102,7 @@ impl Members {
     }
 
     /// Peers send a refused node nothing, so it seldom knows the exact reason.
-    pub(crate) fn refusal(&self) -> Option<String> {
+    pub fn refusal(&self) -> Option<String> {
         if let Status::Refused(denial) = self.roster.role(&self.me).status {
             return Some(denial.to_string());
         }
@@ -188,6 +186,6 @@ fn invitation(invitation: &InvitationState) -> api::InvitationInfo {
     }
 }
 
-pub(crate) fn ids<'a>(keys: impl IntoIterator<Item = &'a AuthorId>) -> Vec<String> {
+pub fn ids<'a>(keys: impl IntoIterator<Item = &'a AuthorId>) -> Vec<String> {
     keys.into_iter().map(ToString::to_string).collect()
 }

@@ -2,14 +2,15 @@
 
 use std::{cell::OnceCell, collections::BTreeMap, sync::Arc};
 
+use folklore_api as api;
+use folklore_privacy::redacted;
 use folklore_protocol::{AuthorId, Roster};
 use folklore_store::storage::bank::BankInfo;
 
 use super::{blocking::wait, service::Banks, views::to_author};
-use crate::{api, privacy::sanitize::redacted};
 
 /// The names of one bank's nodes. All of them are untrusted text.
-pub(crate) struct SiteNames<'a> {
+pub struct SiteNames<'a> {
     banks: &'a Banks,
     bank: &'a BankInfo,
     roster: Arc<Roster>,

@@ -6,6 +6,8 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_api::{self as api, ApiError, ApiResult};
+use folklore_formats::brief;
 use folklore_net::{Counters, Nat, NetworkHandle, Route, peer_id_text};
 use folklore_protocol::{AuthorId, BankId, Event, Status, Time, config::DIAL_TIMEOUT_MS};
 use folklore_store::catalogue::Catalogue;
@@ -13,10 +15,6 @@ use folklore_store::catalogue::Catalogue;
 use super::{
     blocking::wait,
     engine::{DialView, EngineHandle, Snapshot},
-};
-use crate::{
-    api::{self, ApiError, ApiResult},
-    privacy::sanitize::brief,
 };
 
 /// Default timeout of `sync --wait`.
@@ -28,10 +26,10 @@ const MAX_SYNC_MS: u64 = 600_000;
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-pub(crate) struct Peers {
-    pub(crate) engine: EngineHandle,
-    pub(crate) network: NetworkHandle,
-    pub(crate) catalogue: Arc<Catalogue>,
+pub struct Peers {
+    pub engine: EngineHandle,
+    pub network: NetworkHandle,
+    pub catalogue: Arc<Catalogue>,
 }
 
 impl Peers {
@@ -68,7 +66,7 @@ impl Peers {
         infos.collect()
     }
 
-    pub fn dial_infos(&self, snapshot: &Snapshot) -> Vec<api::DialInfo> {
+    pub(crate) fn dial_infos(&self, snapshot: &Snapshot) -> Vec<api::DialInfo> {
         let info = |dial: &DialView| api::DialInfo {
             address: dial.address.clone(),
             next_attempt: dial.next_dial.map(ms),
@@ -193,7 +191,7 @@ fn ms(time: Time) -> api::TimeMs {
     api::TimeMs(time.0)
 }
 
-pub(crate) fn route_info(route: &Route) -> (api::RouteKind, Option<api::CircuitInfo>) {
+pub fn route_info(route: &Route) -> (api::RouteKind, Option<api::CircuitInfo>) {
     match route {
         Route::Direct => (api::RouteKind::Direct, None),
         Route::HolePunched => (api::RouteKind::HolePunched, None),
@@ -246,7 +244,7 @@ fn sync_progress(
     api::SyncResponse { complete: missing.is_empty() && !peers.is_empty(), missing, peers }
 }
 
-pub(crate) fn parse_node_id(text: &str) -> ApiResult<AuthorId> {
+pub fn parse_node_id(text: &str) -> ApiResult<AuthorId> {
     text.parse().map_err(|_| {
         ApiError::bad_request(format!("'{}' is not a node id: 'folklore peers' shows the ids", brief(text)))
     })

@@ -7,6 +7,8 @@ use std::{
     sync::Arc,
 };
 
+use folklore_api::{self as api, ApiResult};
+use folklore_privacy::redact_run;
 use folklore_protocol::{
     AuthorId, BankId, Event, RunDigest, TaskAnswer,
     attempts::{Attempt, MAX_GIVEN_RUN_BYTES, MAX_TOLD_TASK_BYTES, TaskName, ToldTask, check_tasks},
@@ -30,24 +32,20 @@ use super::{
     run_questions::RunQuestion,
     service::Banks,
 };
-use crate::{
-    api::{self, ApiResult},
-    privacy::sanitize::redact_run,
-};
 
 /// Long enough for a few megabytes over a slow link.
 const FETCH_TIMEOUT_MS: u64 = 60_000;
 
 /// A remote run's summary and the peers that have it.
 #[derive(Debug, Clone)]
-pub(crate) struct RemoteAttempt {
+pub struct RemoteAttempt {
     pub attempt: Attempt,
     pub nodes: Vec<AuthorId>,
 }
 
 /// The merged listings of peers for one task.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct RemoteTask {
+pub struct RemoteTask {
     /// The generalised task text.
     pub task: String,
     /// Keyed by the run's storage key.
@@ -57,7 +55,7 @@ pub(crate) struct RemoteTask {
 }
 
 /// Keyed by the task's storage key.
-pub(crate) type RemoteTasks = BTreeMap<String, RemoteTask>;
+pub type RemoteTasks = BTreeMap<String, RemoteTask>;
 
 /// Why a fetched run is rejected.
 enum Rejection {
@@ -75,17 +73,17 @@ impl RemoteTask {
 }
 
 /// A task's storage key and its local runs.
-pub(crate) type TaskRuns = (String, Vec<RunDigest>);
+pub type TaskRuns = (String, Vec<RunDigest>);
 
 /// A finished run, local or fetched, with its bank.
-pub(crate) struct BankRun {
+pub struct BankRun {
     /// The run's storage key.
     pub digest: RunDigest,
     pub bank: BankInfo,
     pub run: Run,
 }
 
-pub(crate) struct RemoteRuns {
+pub struct RemoteRuns {
     pub pool: BlockingPool,
     pub banks: Arc<Banks>,
 }

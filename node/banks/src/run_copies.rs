@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use folklore_api::ApiResult;
 use folklore_protocol::{
     AuthorId, BankId,
     run_log::{MAX_RUN_STEP_BYTES, MAX_RUN_STEPS, RunAbout, RunHead, RunKey, StepPiece},
@@ -22,7 +23,6 @@ use super::{
     run_questions::{RunFilter, RunListing, RunQuestion},
     service::Banks,
 };
-use crate::api::ApiResult;
 
 /// How long a node that has just started waits for its first sync.
 const FIRST_SYNC_WAIT: Duration = Duration::from_secs(3);
@@ -33,7 +33,7 @@ const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// One branch of a run as one node has it: the original, or a copy.
 #[derive(Debug, Clone)]
-pub(crate) struct RunCopy {
+pub struct RunCopy {
     pub branch: RunId,
     /// The node that writes the branch.
     pub node: AuthorId,
@@ -114,7 +114,7 @@ impl RunCopy {
 
 /// What the other members have.
 #[derive(Debug, Default)]
-pub(crate) struct RemoteCopies {
+pub struct RemoteCopies {
     pub copies: Vec<RunCopy>,
     pub answered: Vec<AuthorId>,
     /// Whether every member that seemed reachable answered in full.
@@ -122,12 +122,7 @@ pub(crate) struct RemoteCopies {
 }
 
 /// Asks all reachable members. Only writers are believed.
-pub(crate) fn find_remote(
-    banks: &Banks,
-    bank: &BankInfo,
-    filter: RunFilter,
-    within_ms: u64,
-) -> ApiResult<RemoteCopies> {
+pub fn find_remote(banks: &Banks, bank: &BankInfo, filter: RunFilter, within_ms: u64) -> ApiResult<RemoteCopies> {
     let outcome = wait(banks.engine.survey(bank.id, &RunQuestion::Runs(filter), within_ms))?;
     let roster = banks.roster(bank);
     let answered = outcome.replies.iter().map(|reply| reply.member).collect();
@@ -148,7 +143,7 @@ pub(crate) fn find_remote(
 
 /// Waits briefly until the bank has synced once. An agent that restarts together with its node would otherwise resume
 /// its run a moment before the news of a takeover arrives.
-pub(crate) fn await_first_sync(banks: &Banks, bank: &BankId) -> ApiResult<()> {
+pub fn await_first_sync(banks: &Banks, bank: &BankId) -> ApiResult<()> {
     let deadline = Instant::now() + FIRST_SYNC_WAIT;
     let members = wait(banks.engine.bank_peers(*bank))?.sharing;
     while !members.is_empty() && Instant::now() < deadline {
@@ -165,7 +160,7 @@ pub(crate) fn await_first_sync(banks: &Banks, bank: &BankId) -> ApiResult<()> {
 }
 
 /// Whether every member that may have copied a local run, which has ended, confirms that its copy is gone.
-pub(crate) fn confirm_deletion(banks: &Banks, run: &RunInfo) -> ApiResult<bool> {
+pub fn confirm_deletion(banks: &Banks, run: &RunInfo) -> ApiResult<bool> {
     let key = RunKey(run.id.0);
     let Some(holders) = wait(banks.engine.run_holders(run.bank, key))? else { return Ok(false) };
     let question = RunQuestion::DeleteCopy(key);

@@ -16,10 +16,10 @@ use serde::{Deserialize, Serialize};
 use super::{grade_questions::GradeQuestion, handovers::branch_id};
 
 /// Keeps a [`RunFilter`] within the size of a question.
-pub(crate) const MAX_FILTER_IDS: usize = 200;
+pub const MAX_FILTER_IDS: usize = 200;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) enum RunQuestion {
+pub enum RunQuestion {
     /// Answered with a [`RunListing`].
     Runs(RunFilter),
     /// Answered with the head and the metadata of an open branch.
@@ -40,7 +40,7 @@ pub(crate) enum RunQuestion {
 
 /// Selects the shared runs that meet any of its conditions.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(crate) struct RunFilter {
+pub struct RunFilter {
     /// Leaves out state logs, of which a member may have thousands.
     pub all_open: bool,
     pub name: Option<TaskName>,

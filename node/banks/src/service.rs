@@ -2,6 +2,9 @@
 
 use std::sync::Arc;
 
+use folklore_api::{self as api, ApiError, ApiResult, LOCAL_BANK};
+use folklore_config::{DEFAULT_BANK_SETTING, Home, HomeLock, refuse_secret};
+use folklore_formats::brief;
 use folklore_protocol::{
     AuthorId, BankId, Event, Keypair, LessonId, MAX_BANK_NAME_BYTES, PUBLIC_SALT, Roster,
     canonical::{Lines, normalise},
@@ -22,16 +25,11 @@ use super::{
     views::voice_name,
     visibility::View,
 };
-use crate::{
-    api::{self, ApiError, ApiResult, LOCAL_BANK},
-    config::home::{DEFAULT_BANK_SETTING, Home, HomeLock, refuse_secret},
-    privacy::sanitize::brief,
-};
 
 /// Candidates listed in the error for an ambiguous name.
 const MAX_NAMED_BANKS: usize = 8;
 
-pub(crate) struct Banks {
+pub struct Banks {
     pub view: View,
     pub me: AuthorId,
     pub home: Home,
@@ -274,7 +272,7 @@ impl Banks {
         Ok(api::BankListResponse { banks, query_only, shards, sharded, incomplete })
     }
 
-    pub(crate) fn infos(&self, snapshot: &Snapshot) -> Vec<api::BankInfo> {
+    pub fn infos(&self, snapshot: &Snapshot) -> Vec<api::BankInfo> {
         let default = self.default_bank().ok();
         let info = |bank: BankInfo| {
             let view = snapshot.banks.get(&bank.id)?;
@@ -333,7 +331,7 @@ impl Banks {
     }
 
     /// Adds a bank durably and opens it. Returns false if it already exists.
-    pub fn open_bank(&self, info: &BankInfo) -> ApiResult<bool> {
+    pub(crate) fn open_bank(&self, info: &BankInfo) -> ApiResult<bool> {
         if self.store.banks().iter().any(|b| b.id == info.id) {
             return Ok(false);
         }

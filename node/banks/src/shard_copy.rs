@@ -57,18 +57,18 @@ pub(crate) struct Holders {
 
 /// What one round of probes found out about a shard.
 #[derive(Debug, Default)]
-pub(crate) struct Replies {
+pub struct Replies {
     /// The holders that have a complete copy.
-    pub complete: Vec<AuthorId>,
+    pub(crate) complete: Vec<AuthorId>,
     /// For each node that replied, whether it knows a holder with which this copy has not synced.
-    pub objections: BTreeMap<AuthorId, bool>,
+    pub(crate) objections: BTreeMap<AuthorId, bool>,
     /// Whether those that would know of an earlier copy have replied.
-    pub is_conclusive: bool,
+    pub(crate) is_conclusive: bool,
 }
 
 /// Why a copy may lack records.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Gap {
+pub enum Gap {
     /// A complete copy is being fetched.
     Downloading,
     /// The copy is new, and has had no complete one to fetch.

@@ -2,6 +2,7 @@
 //!
 //! The id of any shard stands for the whole bank, so a run, a token or a hook needs no other kind of id.
 
+use folklore_api::{Shard, ShardedBank};
 use folklore_protocol::{BankId, Lesson, LessonId};
 use folklore_store::{
     catalogue::Catalogue,
@@ -11,13 +12,11 @@ use folklore_store::{
     },
 };
 
-use crate::api::{Shard, ShardedBank};
-
 /// `None` unless `bank` is a shard, for a node that has the banks `known`.
 ///
 /// Its name does not decide that, because an ordinary bank may be called `x@1/2`. A member of a sharded bank also has
 /// the other shards, with the same owner and salt, if only to query them.
-pub(crate) fn shard_name<'a>(known: &[BankInfo], bank: &'a BankInfo) -> Option<ShardName<'a>> {
+pub fn shard_name<'a>(known: &[BankInfo], bank: &'a BankInfo) -> Option<ShardName<'a>> {
     let name = bank.shard()?;
     let is_sibling = |it: ShardName<'_>| it.bank == name.bank && it.count == name.count && it.index != name.index;
     let related = known.iter().filter(|other| other.owner == bank.owner && other.salt == bank.salt);
@@ -25,13 +24,13 @@ pub(crate) fn shard_name<'a>(known: &[BankInfo], bank: &'a BankInfo) -> Option<S
 }
 
 /// All shards of the bank that `bank` is a part of, in order. An ordinary bank is its own only shard.
-pub(crate) fn all_shards(catalogue: &Catalogue, bank: &BankInfo) -> Vec<BankInfo> {
+pub fn all_shards(catalogue: &Catalogue, bank: &BankInfo) -> Vec<BankInfo> {
     let is_shard = bank.shard().is_some() && shard_name(&catalogue.banks(), bank).is_some();
     if is_shard { bank.shards() } else { vec![bank.clone()] }
 }
 
 /// The bank of which `bank` is a shard, as clients see it.
-pub(crate) fn whole_bank(known: &[BankInfo], bank: &BankInfo) -> Option<ShardedBank> {
+pub fn whole_bank(known: &[BankInfo], bank: &BankInfo) -> Option<ShardedBank> {
     let name = shard_name(known, bank)?.bank.to_owned();
     Some(ShardedBank { name, shards: bank.shards().iter().map(|shard| shard.id.to_string()).collect() })
 }
@@ -43,12 +42,12 @@ pub(crate) fn sharded_banks(known: &[BankInfo]) -> Vec<ShardedBank> {
 }
 
 /// The store setting that is not empty while a joined bank's members have not shown whether it is a shard.
-pub(crate) fn undecided_setting(bank: &BankId) -> String {
+pub fn undecided_setting(bank: &BankId) -> String {
     format!("undecided-shard/{bank}")
 }
 
 /// The shards of one bank, in order. An ordinary bank is its own only shard.
-pub(crate) struct Shards {
+pub struct Shards {
     /// The shard by which the bank was named.
     named: BankId,
     ids: Vec<BankId>,
@@ -106,12 +105,12 @@ impl Shards {
 }
 
 /// Whether `name` is that of the whole bank of which `bank` is a shard.
-pub(crate) fn is_whole_name(known: &[BankInfo], bank: &BankInfo, name: &str) -> bool {
+pub fn is_whole_name(known: &[BankInfo], bank: &BankInfo, name: &str) -> bool {
     shard_name(known, bank).is_some_and(|shard| shard.bank == name)
 }
 
 /// Whether `bank` passes a filter for the bank `only`.
-pub(crate) fn is_within(store: &Store, only: Option<BankId>, bank: &BankId) -> bool {
+pub fn is_within(store: &Store, only: Option<BankId>, bank: &BankId) -> bool {
     only.is_none_or(|only| only == *bank || Shards::of(store, &only).contains(bank))
 }
 

@@ -3,9 +3,9 @@
 //! The store and the bank's members know one set of names. Production's are stored as they were given, and those of
 //! another environment get a mark. Releases up to 0.1.8 marked none, so only its tags tell a run's environment.
 
+use folklore_events::NameHash;
+use folklore_scope::Environment;
 use folklore_store::storage::runs::log::{MAX_RUN_NAME_BYTES, RunInfo};
-
-use crate::{conversations::run_names::NameHash, environment::Environment};
 
 const RUN_MARK: &str = ".env-";
 const RUN_MARK_DIGITS: usize = 12;
@@ -22,7 +22,7 @@ fn run_mark(name: &NameHash, environment: Environment) -> String {
 
 /// The stored form of a run's name outside production. Production uses it too if an earlier release has given the plain
 /// name to another environment's run.
-pub(crate) fn marked_name(given: &str, environment: Environment) -> String {
+pub fn marked_name(given: &str, environment: Environment) -> String {
     format!("{}{}", &given[..given.floor_char_boundary(MAX_STEM_BYTES)], run_mark(&NameHash::of(given), environment))
 }
 
@@ -37,17 +37,17 @@ fn is_hex(text: &str, digits: usize) -> bool {
 }
 
 /// Whether a stored name belongs to one environment, and so can be used like an id.
-pub(crate) fn is_marked(stored: &str) -> bool {
+pub fn is_marked(stored: &str) -> bool {
     split_mark(stored).is_some()
 }
 
 /// The name that a run was given, or the stored one if that may have been cut.
-pub(crate) fn given_name(stored: &str) -> &str {
+pub fn given_name(stored: &str) -> &str {
     split_mark(stored).map(|(stem, _)| stem).filter(|stem| stem.len() < MAX_STEM_BYTES).unwrap_or(stored)
 }
 
 /// Whether a run was given this name in its own environment.
-pub(crate) fn was_given(run: &RunInfo, name: &NameHash) -> bool {
+pub fn was_given(run: &RunInfo, name: &NameHash) -> bool {
     match split_mark(&run.name) {
         Some((_, mark)) if mark == run_mark(name, Environment::of(&run.tags)) => true,
         _ => NameHash::of(&run.name) == *name,
@@ -55,7 +55,7 @@ pub(crate) fn was_given(run: &RunInfo, name: &NameHash) -> bool {
 }
 
 /// The key under which a finished run is found once the store has forgotten its name.
-pub(crate) fn alias_of(stored: &str) -> NameHash {
+pub fn alias_of(stored: &str) -> NameHash {
     match split_mark(stored) {
         Some((stem, mark)) if stem.len() >= MAX_STEM_BYTES => NameHash::of(mark),
         _ => NameHash::of(given_name(stored)),
@@ -63,12 +63,12 @@ pub(crate) fn alias_of(stored: &str) -> NameHash {
 }
 
 /// The [aliases](alias_of) that a run may have which was given this name.
-pub(crate) fn aliases_for(name: &NameHash, environment: Environment) -> [NameHash; 2] {
+pub fn aliases_for(name: &NameHash, environment: Environment) -> [NameHash; 2] {
     [*name, NameHash::of(&run_mark(name, environment))]
 }
 
 /// What comes before the stored keys of an environment's threads.
-pub(crate) fn thread_prefix(environment: Environment) -> String {
+pub fn thread_prefix(environment: Environment) -> String {
     match environment.name() {
         Some(name) => format!("{THREAD_MARK}{}-", &blake3::hash(name.as_bytes()).to_hex()[..THREAD_MARK_DIGITS]),
         None => String::new(),
@@ -76,7 +76,7 @@ pub(crate) fn thread_prefix(environment: Environment) -> String {
 }
 
 /// The key that a thread was given, if it has this [`thread_prefix`].
-pub(crate) fn given_key<'a>(stored: &'a str, prefix: &str) -> Option<&'a str> {
+pub fn given_key<'a>(stored: &'a str, prefix: &str) -> Option<&'a str> {
     let key = stored.strip_prefix(prefix)?;
     let digits = key.strip_prefix(THREAD_MARK).and_then(|rest| rest.split_once('-'));
     let is_of_other = prefix.is_empty() && digits.is_some_and(|(digits, _)| is_hex(digits, THREAD_MARK_DIGITS));

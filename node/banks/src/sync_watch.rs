@@ -5,17 +5,17 @@
 
 use std::time::{Duration, Instant};
 
+use folklore_pacing::timing;
 use folklore_store::storage::bank::Store;
 
 use super::{blocking::wait, engine::EngineHandle};
-use crate::timing;
 
 /// A sync is not waited for once it has made no progress for this long, or has lasted this long.
-pub(crate) const MAX_STALL: Duration = Duration::from_secs(15);
+pub const MAX_STALL: Duration = Duration::from_secs(15);
 const MAX_WAIT: Duration = Duration::from_secs(600);
 
 #[derive(Default)]
-pub(crate) struct SyncWatch(Option<Progress>);
+pub struct SyncWatch(Option<Progress>);
 
 struct Progress {
     began: Instant,

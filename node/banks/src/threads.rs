@@ -5,13 +5,13 @@
 mod cache;
 mod catalogue;
 mod disk;
-mod health;
+pub(crate) mod health;
 mod inventory;
-mod log;
+pub(crate) mod log;
 mod loss;
 mod records;
-mod replica;
-mod scan;
+pub(crate) mod replica;
+pub(crate) mod scan;
 
 use std::{
     io,
@@ -35,10 +35,7 @@ use self::{
 };
 pub(crate) use self::{
     catalogue::{Listing, Totals},
-    health::verify_files,
     log::{LogError, ThreadLog},
-    replica::LastEntry,
-    scan::keep_erasures,
 };
 
 /// The directory in a home.
@@ -48,7 +45,7 @@ const LOCKS: usize = 1024;
 
 /// The shared threads of a bank, or those that stay on this node. The same key may occur in both.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Space {
+pub struct Space {
     pub bank: BankId,
     pub is_shared: bool,
 }
@@ -78,7 +75,7 @@ impl ThreadId {
 }
 
 /// Lock order: a key's lock, then `cache` or `catalogue`.
-pub(crate) struct ThreadStore {
+pub struct ThreadStore {
     dir: PathBuf,
     me: AuthorId,
     disk: Arc<Disk>,
@@ -88,11 +85,11 @@ pub(crate) struct ThreadStore {
     /// Signals each change of the catalogue.
     catalogue_changed: Condvar,
     /// Tells the engine to call [`ThreadStore::take_changes`].
-    pub has_changes: Notify,
+    pub(crate) has_changes: Notify,
 }
 
 /// Exclusive access to the threads with one key.
-pub(crate) struct Locked<'a> {
+pub struct Locked<'a> {
     store: &'a ThreadStore,
     key: &'a ThreadKey,
     _guard: MutexGuard<'a, ()>,
@@ -125,7 +122,7 @@ impl ThreadStore {
     }
 
     /// Whether the catalogue has every stored thread.
-    pub fn is_scanned(&self) -> bool {
+    pub(crate) fn is_scanned(&self) -> bool {
         self.catalogue.lock().is_scanned
     }
 
@@ -176,13 +173,13 @@ impl ThreadStore {
         inventory::write(&self.dir, &threads)
     }
 
-    pub fn summaries(&self, bank: BankId) -> Vec<(ThreadKey, Summary)> {
+    pub(crate) fn summaries(&self, bank: BankId) -> Vec<(ThreadKey, Summary)> {
         let catalogue = self.catalogue.lock();
         catalogue.all(Space::shared(bank)).map(|(key, listing)| (key.clone(), listing.summary)).collect()
     }
 
     /// The present state of the shared threads that have changed since the last call.
-    pub fn take_changes(&self) -> Vec<(BankId, Vec<(ThreadKey, Summary)>)> {
+    pub(crate) fn take_changes(&self) -> Vec<(BankId, Vec<(ThreadKey, Summary)>)> {
         self.catalogue.lock().take_changes()
     }
 

@@ -1,11 +1,11 @@
 //! Converts lessons and claims to their API form, redacting them for display.
 
+use folklore_api as api;
+use folklore_privacy::redacted;
 use folklore_protocol::{AuthorId, Claim, Lesson, LessonDraft, Record, Roster, Standing, State, Verdict, Voice};
 use folklore_store::{catalogue::Listed, lesson_class::without_case_marker};
 
-use crate::{api, privacy::sanitize::redacted};
-
-pub(crate) fn to_view(lesson: &Lesson) -> api::LessonView {
+pub fn to_view(lesson: &Lesson) -> api::LessonView {
     let LessonDraft { kind, title, applies_when, not_when, content, task, domain, tags } = lesson.fields();
     let fields = LessonDraft {
         kind: *kind,
@@ -21,7 +21,7 @@ pub(crate) fn to_view(lesson: &Lesson) -> api::LessonView {
     api::LessonView { id: lesson.id().to_string(), fields }
 }
 
-pub(crate) fn to_summary(Listed { lesson, state, standing }: &Listed) -> api::LessonSummary {
+pub fn to_summary(Listed { lesson, state, standing }: &Listed) -> api::LessonSummary {
     api::LessonSummary {
         id: lesson.id().to_string(),
         kind: lesson.kind,
@@ -34,19 +34,19 @@ pub(crate) fn to_summary(Listed { lesson, state, standing }: &Listed) -> api::Le
 }
 
 /// Names a member as it enrolled, or else as its invitation does.
-pub(crate) fn to_author(roster: &Roster, key: &AuthorId, me: &AuthorId) -> api::Author {
+pub fn to_author(roster: &Roster, key: &AuthorId, me: &AuthorId) -> api::Author {
     let role = roster.role(key);
     let invited = || Some(roster.invitation(&role.invitation?)?.terms.name.as_str());
     let name = roster.name(key).or_else(invited).filter(|name| !name.is_empty());
     api::Author { name: name.map(redacted), node: key.to_string(), own: role.current_key == *me }
 }
 
-pub(crate) fn to_standing(state: State, s: &Standing) -> api::Standing {
+pub fn to_standing(state: State, s: &Standing) -> api::Standing {
     let (taught_by, helped, hurt, disputed) = (s.taught_by, s.helped, s.hurt, s.disputed);
     api::Standing { state, taught_by, helped, hurt, disputed }
 }
 
-pub(crate) fn voice_name(roster: &Roster, voice: Voice) -> String {
+pub fn voice_name(roster: &Roster, voice: Voice) -> String {
     match voice {
         Voice::Owner => "owner".into(),
         Voice::Key(key) => format!("node {key}"),
@@ -63,7 +63,7 @@ pub(crate) fn voice_name(roster: &Roster, voice: Voice) -> String {
     }
 }
 
-pub(crate) fn to_claim(record: &Record) -> api::ClaimView {
+pub fn to_claim(record: &Record) -> api::ClaimView {
     let mut evidence = None;
     let mut why = None;
     let claim = match record.claim() {

@@ -1,7 +1,9 @@
 //! The part of a node that a caller can see. Services look up banks and open runs only through a [`View`], so
 //! anything outside it gives the same error as something that does not exist.
 
+use folklore_api::MIN_ID_PREFIX;
 use folklore_protocol::BankId;
+use folklore_scope::Environment;
 use folklore_store::storage::{
     bank::{BankInfo, Store},
     runs::log::{RunError, RunInfo},
@@ -11,18 +13,17 @@ use super::{
     shards::{Shards, is_within},
     stored_names::marked_name,
 };
-use crate::{api::MIN_ID_PREFIX, environment::Environment};
 
 const SHORT_ID_DIGITS: usize = 16;
 
 /// Enough of a bank's id to name the bank, but not to join it.
-pub(crate) fn short_bank_id(id: &BankId) -> String {
+pub fn short_bank_id(id: &BankId) -> String {
     id.to_string()[..SHORT_ID_DIGITS].to_owned()
 }
 
 /// The default view is unrestricted.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct View {
+pub struct View {
     /// The only visible bank, which is also the default bank. Its other shards are visible too.
     pub bank: Option<BankId>,
     /// Whether queries must have no side effects.
@@ -36,12 +37,12 @@ pub(crate) struct View {
 }
 
 impl View {
-    pub(crate) fn shows(&self, store: &Store, bank: &BankId) -> bool {
+    pub fn shows(&self, store: &Store, bank: &BankId) -> bool {
         is_within(store, self.bank, bank)
     }
 
     /// Whether a query may have effects on the node as a whole.
-    pub(crate) fn may_affect_node(&self) -> bool {
+    pub fn may_affect_node(&self) -> bool {
         self.bank.is_none() && !self.read_only
     }
 
@@ -50,7 +51,7 @@ impl View {
         prefix.len() >= MIN_ID_PREFIX && (!self.short_ids || prefix.len() <= SHORT_ID_DIGITS)
     }
 
-    pub(crate) fn banks(&self, store: &Store) -> Vec<BankInfo> {
+    pub fn banks(&self, store: &Store) -> Vec<BankInfo> {
         let mut banks = store.banks();
         if let Some(only) = self.bank.map(|only| Shards::among(&banks, &only)) {
             banks.retain(|bank| only.contains(&bank.id));
@@ -58,12 +59,12 @@ impl View {
         banks
     }
 
-    pub(crate) fn runs(&self, store: &Store) -> Vec<RunInfo> {
+    pub fn runs(&self, store: &Store) -> Vec<RunInfo> {
         store.runs_here().into_iter().filter(|run| self.shows_run(store, run)).collect()
     }
 
     /// The run with this stored name, as in a handle. Outside production, the name that it was given works too.
-    pub(crate) fn run(&self, store: &Store, name: &str) -> Result<RunInfo, RunError> {
+    pub fn run(&self, store: &Store, name: &str) -> Result<RunInfo, RunError> {
         let marked = self.environment.name().and_then(|_| store.run_info(&marked_name(name, self.environment)).ok());
         match marked.map_or_else(|| store.run_info(name), Ok)? {
             run if self.shows_run(store, &run) => Ok(run),
@@ -77,7 +78,7 @@ impl View {
     }
 
     /// Whether the caller may change the run or the lesson with these tags.
-    pub(crate) fn reaches(&self, tags: &[String]) -> bool {
+    pub fn reaches(&self, tags: &[String]) -> bool {
         self.environment.reaches(Environment::of(tags))
     }
 }

@@ -4,10 +4,9 @@ use std::path::{Path, PathBuf};
 
 use parking_lot::Mutex;
 
-use super::throttle::Throttle;
-use crate::interfaces::client::{Client, detach};
+use crate::{Client, detach, throttle::Throttle};
 
-pub(super) struct CachedClient {
+pub(crate) struct CachedClient {
     home: PathBuf,
     client: Mutex<Option<Client>>,
     latest: Mutex<Option<SeenDaemon>>,

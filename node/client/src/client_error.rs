@@ -2,18 +2,17 @@
 
 use std::io;
 
-use super::files::FileError;
-use crate::{
-    conversations::DropCause,
-    interfaces::client::{detach::DetachError, remote::RemoteError},
-};
+use folklore_config::private_files::FileError;
+use folklore_events::DropCause;
+
+use crate::{detach::DetachError, remote::RemoteError};
 
 #[derive(Debug, thiserror::Error)]
 #[error("the event has no `{0}`")]
-pub(crate) struct MissingField(pub &'static str);
+pub struct MissingField(pub &'static str);
 
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum HookClientError {
+pub enum HookClientError {
     #[error("the event is longer than {0} bytes")]
     TooLong(u64),
     #[error("the event is not JSON: {0}")]
@@ -38,7 +37,7 @@ pub(crate) enum HookClientError {
 
 impl HookClientError {
     /// Why an event is lost if its delivery ends with this error. `None` if it is queued.
-    pub fn drop_cause(&self) -> Option<DropCause> {
+    pub(crate) fn drop_cause(&self) -> Option<DropCause> {
         match self {
             Self::Queued(_) | Self::NotStored(_) => None,
             Self::Spool(_) | Self::Start(_) | Self::Io(_) => Some(DropCause::Queue),

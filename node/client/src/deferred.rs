@@ -4,7 +4,7 @@
 //! It takes the words only from the `script` that the agent typed, because any file or program can print a mark. The
 //! mark just shows that the shell ran these very words, in which folder, and for which daemon.
 
-mod call;
+pub(crate) mod call;
 mod process;
 mod script;
 
@@ -13,18 +13,16 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_api::ErrorCode;
+use folklore_events::EventReply;
 use folklore_fixes::step::exited_observation;
+use folklore_pacing::timing;
+use folklore_scope::Environment;
+use folklore_workspace::{Project, native};
 
 pub(crate) use self::call::{Daemon, DeferredCommand};
 use self::{call::MARK_START, process::Outcome};
-use super::client_error::HookClientError;
-use crate::{
-    api::ErrorCode,
-    conversations::EventReply,
-    environment::Environment,
-    timing,
-    workspace::project::{Project, native},
-};
+use crate::client_error::HookClientError;
 
 /// How long a hook waits for the commands. With its wait for the daemon, this is within the hook's deadline.
 const WAIT: Duration = Duration::from_millis(700);
@@ -34,7 +32,7 @@ const NOT_REPEATED: &str = "Folklore could not repeat a command outside the sand
     alone in the project's folder, with its text in single quotes, or use the folklore MCP tool.";
 
 /// The deferred commands of one hook call.
-pub(super) struct DeferredCommands<'a> {
+pub struct DeferredCommands<'a> {
     daemon: Daemon<'a>,
     environment: Environment,
     wait: Duration,

@@ -7,38 +7,32 @@ use std::{
 };
 
 use clap::ArgMatches;
+use folklore_api::ApiError;
+use folklore_config::{Config, Home, environment::STARTED_BY_HOOK};
+use folklore_embedding::reranker::download_notice;
+use folklore_events::{BatchReply, DropCause, Event, EventBatch, EventKind, EventReply, Losses, Spooled, batch};
 use parking_lot::Mutex;
 use reqwest::StatusCode;
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::time::{sleep, timeout_at};
 
-use super::{
+use crate::{
+    Client, DaemonCallError,
     cached_client::CachedClient,
     client_error::HookClientError,
+    detach,
     outcome::Outcome,
+    outdated::{self, Outdated},
     progress::{DeliveryProgress, Drops, Fate},
     queue::Queue,
+    remote::{Remote, RemoteError},
     starvation::Deadline,
-};
-use crate::{
-    api::ApiError,
-    config::{Config, environment::STARTED_BY_HOOK, home::Home},
-    conversations::{
-        DropCause, Event, EventKind, EventReply, Losses, Spooled,
-        batch::{self, BatchReply, EventBatch},
-    },
-    embedding::reranker::download_notice,
-    interfaces::client::{
-        Client, DaemonCallError, detach,
-        outdated::{self, Outdated},
-        remote::{Remote, RemoteError},
-    },
 };
 
 const START_POLL: Duration = Duration::from_millis(20);
 
 /// The kind of process that has events to deliver.
-pub(super) enum Sender {
+pub enum Sender {
     /// A hook counts its drops when it ends.
     Hook(DeliveryProgress),
     Relay,
@@ -52,7 +46,7 @@ enum Target {
     Remote(Remote, Client),
 }
 
-pub(super) struct Delivery {
+pub struct Delivery {
     home: PathBuf,
     target: Target,
     /// A relay to a remote daemon keeps events in its gateway's queue. It only empties the outboxes of earlier releases.
@@ -93,7 +87,7 @@ impl Delivery {
         })
     }
 
-    pub fn drops(&self) -> Drops {
+    pub(crate) fn drops(&self) -> Drops {
         Drops::new(&self.home, !self.is_local())
     }
 
@@ -144,7 +138,11 @@ impl Delivery {
     }
 
     /// Makes one attempt, and queues nothing. `None` if older events wait, which only [`Self::deliver`] sends first.
-    pub async fn post_batch(&self, client: &Client, batch: &EventBatch) -> Option<Result<BatchReply, DaemonCallError>> {
+    pub(crate) async fn post_batch(
+        &self,
+        client: &Client,
+        batch: &EventBatch,
+    ) -> Option<Result<BatchReply, DaemonCallError>> {
         let deadline = batch.events.iter().find_map(|event| event.deadline);
         if self.is_local() {
             return Some(post_until(client, batch::ROUTE, batch, deadline).await);
@@ -169,7 +167,7 @@ impl Delivery {
     }
 
     /// Asks for the reply to an event that could not be recorded. `None` if the daemon gives none.
-    pub async fn advise(&self, mut event: Event) -> Option<EventReply> {
+    pub(crate) async fn advise(&self, mut event: Event) -> Option<EventReply> {
         event.advice_only = true;
         event.dropped = None;
         if !self.is_local() {
@@ -342,7 +340,7 @@ impl Delivery {
     }
 
     /// Words a failed call for the user. A cached client is replaced, because its daemon may have ended.
-    pub fn handle_error(&self, client: &Client, error: DaemonCallError) -> ApiError {
+    pub(crate) fn handle_error(&self, client: &Client, error: DaemonCallError) -> ApiError {
         if let Target::CachedLocal(cached) = &self.target {
             cached.refresh();
         }

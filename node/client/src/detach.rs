@@ -14,12 +14,9 @@ use std::{
     process::{Child, Command, Stdio},
 };
 
+use folklore_api::ApiError;
+use folklore_config::{LOCK, environment::STARTED_BY_GATEWAY};
 use folklore_os::{lock, private, process};
-
-use crate::{
-    api::ApiError,
-    config::{environment::STARTED_BY_GATEWAY, home::LOCK},
-};
 
 /// A log longer than this is emptied when the next daemon starts.
 const MAX_LOG_BYTES: u64 = 1024 * 1024;
@@ -28,7 +25,7 @@ const RESTART_LOCK: &str = "restart.lock";
 /// Why no daemon was started.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot start a daemon in {}: {source}", .dir.display())]
-pub(crate) struct DetachError {
+pub struct DetachError {
     dir: PathBuf,
     source: io::Error,
 }
@@ -40,7 +37,7 @@ impl From<DetachError> for ApiError {
 }
 
 /// What a daemon is started with.
-pub(crate) struct Invocation {
+pub struct Invocation {
     /// The flags of `up`.
     pub flags: Vec<OsString>,
     /// The whole environment.
@@ -89,19 +86,19 @@ impl Invocation {
 }
 
 /// [`Invocation::spawn`] with this process's environment.
-pub(crate) fn spawn(dir: &Path, flags: &[OsString]) -> Result<Option<Child>, DetachError> {
+pub fn spawn(dir: &Path, flags: &[OsString]) -> Result<Option<Child>, DetachError> {
     Invocation::new(flags).spawn(dir, None)
 }
 
 /// Starts a daemon that a later `up` in the foreground replaces.
-pub(crate) fn spawn_for_gateway(dir: &Path) -> Result<Option<Child>, DetachError> {
+pub fn spawn_for_gateway(dir: &Path) -> Result<Option<Child>, DetachError> {
     let mut invocation = Invocation::new(&[]);
     invocation.variables.insert(STARTED_BY_GATEWAY.into(), "1".into());
     invocation.spawn(dir, None)
 }
 
 /// Held from before a daemon is stopped until its successor answers, so that no client starts one with other flags.
-pub(crate) struct RestartLock {
+pub struct RestartLock {
     _file: File,
 }
 
@@ -115,7 +112,7 @@ impl RestartLock {
 }
 
 /// This program on the home in `dir`, without a subcommand.
-pub(crate) fn command(dir: &Path) -> io::Result<Command> {
+pub fn command(dir: &Path) -> io::Result<Command> {
     let mut command = Command::new(program()?);
     command.arg("--data").arg(std::path::absolute(dir)?).stdin(Stdio::null());
     Ok(command)
@@ -137,21 +134,21 @@ fn program() -> io::Result<PathBuf> {
 }
 
 /// The file that receives a background daemon's output.
-pub(crate) fn log_path(dir: &Path) -> PathBuf {
-    dir.join(crate::config::private_files::DAEMON_LOG)
+pub fn log_path(dir: &Path) -> PathBuf {
+    dir.join(folklore_config::private_files::DAEMON_LOG)
 }
 
 /// Whether a daemon is starting, running or stopping on the home in `dir`.
-pub(crate) fn is_active(dir: &Path) -> io::Result<bool> {
+pub fn is_active(dir: &Path) -> io::Result<bool> {
     Ok(lock::is_held(&dir.join(LOCK))? || is_detached(dir)?)
 }
 
 /// Whether that daemon was started through this module.
-pub(crate) fn is_detached(dir: &Path) -> io::Result<bool> {
+pub fn is_detached(dir: &Path) -> io::Result<bool> {
     lock::is_log_claimed(&log_path(dir))
 }
 
 /// Whether a process holds the [`RestartLock`].
-pub(crate) fn is_restarting(dir: &Path) -> bool {
+pub fn is_restarting(dir: &Path) -> bool {
     lock::is_held(&dir.join(RESTART_LOCK)).unwrap_or(false)
 }

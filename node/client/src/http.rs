@@ -7,6 +7,9 @@ use std::{
     time::Duration,
 };
 
+use folklore_api::{ApiError, ApiResult, BankRequest, ErrorBody, ResolvedBank};
+use folklore_config::{Home, HomeError};
+use folklore_scope::Environment;
 use reqwest::{Certificate, Method, Proxy, RequestBuilder, Response, StatusCode, redirect::Policy};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::value::RawValue;
@@ -15,11 +18,6 @@ use super::{
     detach,
     outdated::Outdated,
     remote::{self, Remote, RemoteError, RotatingToken, TOKEN_VARIABLE, root_cause},
-};
-use crate::{
-    api::{ApiError, ApiResult, BankRequest, ErrorBody, ResolvedBank},
-    config::home::{Home, HomeError},
-    environment::Environment,
 };
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -42,7 +40,7 @@ struct Liveness {
 
 /// Why a call failed. [`Client::explain`] words it for the user.
 #[derive(Debug)]
-pub(crate) enum DaemonCallError {
+pub enum DaemonCallError {
     Transport(reqwest::Error),
     Unresponsive,
     /// The daemon's error, or `None` if the response is not a daemon's, such as a proxy's error page.
@@ -51,7 +49,7 @@ pub(crate) enum DaemonCallError {
 
 impl DaemonCallError {
     /// The message of a daemon that has taken the request and then failed, as on a full disk.
-    pub fn daemon_failure(&self) -> Option<&str> {
+    pub(crate) fn daemon_failure(&self) -> Option<&str> {
         match self {
             Self::Status(StatusCode::INTERNAL_SERVER_ERROR, Some(error)) => Some(&error.message),
             _ => None,
@@ -59,7 +57,7 @@ impl DaemonCallError {
     }
 
     /// Whether this is how a daemon of any release refuses a route or field that it does not know.
-    pub fn is_unknown_request(&self) -> bool {
+    pub(crate) fn is_unknown_request(&self) -> bool {
         let symptoms = ["no endpoint at /", "there is nothing at /", "unknown field", "unknown variant"];
         matches!(self, Self::Status(_, Some(error)) if symptoms.iter().any(|symptom| error.message.contains(symptom)))
     }
@@ -67,7 +65,7 @@ impl DaemonCallError {
 
 /// A client for the daemon of a home, or for a remote daemon.
 #[derive(Clone)]
-pub(crate) struct Client {
+pub struct Client {
     http: reqwest::Client,
     base_url: String,
     /// The secret, or the name of `rotating`.
@@ -79,7 +77,7 @@ pub(crate) struct Client {
 }
 
 #[derive(Clone)]
-enum Daemon {
+pub enum Daemon {
     Local { pid: u32, dir: PathBuf },
     Remote(Remote),
 }
@@ -178,7 +176,7 @@ impl Client {
     }
 
     /// Like [`Self::try_post`], with one more header.
-    pub async fn try_post_with<T: DeserializeOwned>(
+    pub(crate) async fn try_post_with<T: DeserializeOwned>(
         &self,
         route: &str,
         body: &impl Serialize,
@@ -207,7 +205,7 @@ impl Client {
         Self { environment, ..self }
     }
 
-    pub(super) fn request(&self, method: Method, route: &str) -> RequestBuilder {
+    pub(crate) fn request(&self, method: Method, route: &str) -> RequestBuilder {
         let mut request = self.http.request(method, format!("{}/v1/{route}", self.base_url));
         if let Some(name) = self.environment.name() {
             request = request.header(Environment::HEADER, name.as_bytes());
@@ -218,7 +216,7 @@ impl Client {
         }
     }
 
-    pub(super) async fn answer(&self, request: RequestBuilder) -> ApiResult<Box<RawValue>> {
+    pub(crate) async fn answer(&self, request: RequestBuilder) -> ApiResult<Box<RawValue>> {
         self.exchange(request).await.map_err(|error| self.explain(error))
     }
 
@@ -229,7 +227,7 @@ impl Client {
     }
 
     /// Returns a successful response whose body is still unread.
-    pub(super) async fn send(&self, request: RequestBuilder) -> Result<Response, DaemonCallError> {
+    pub(crate) async fn send(&self, request: RequestBuilder) -> Result<Response, DaemonCallError> {
         let response = self.wait(request.send()).await?;
         let status = response.status();
         if status.is_success() {
@@ -242,7 +240,7 @@ impl Client {
     }
 
     /// Waits for `call` for as long as the daemon answers probes.
-    pub(super) async fn wait<T>(&self, call: impl Future<Output = reqwest::Result<T>>) -> Result<T, DaemonCallError> {
+    pub(crate) async fn wait<T>(&self, call: impl Future<Output = reqwest::Result<T>>) -> Result<T, DaemonCallError> {
         let hung = async {
             let mut missed = 0;
             while missed < self.liveness.misses {
@@ -332,13 +330,13 @@ fn remote_failure(remote: &Remote, error: &reqwest::Error) -> ApiError {
 }
 
 /// The error for a home without a running daemon.
-pub(crate) fn no_daemon(dir: &Path) -> ApiError {
+pub fn no_daemon(dir: &Path) -> ApiError {
     let dir = dir.display();
     ApiError::unavailable(format!("no daemon is running on {dir}: start one with 'folklore up --data {dir}'"))
 }
 
 /// Deserialises a response.
-pub(crate) fn typed<T: DeserializeOwned>(answer: &RawValue) -> ApiResult<T> {
+pub fn typed<T: DeserializeOwned>(answer: &RawValue) -> ApiResult<T> {
     serde_json::from_str(answer.get()).map_err(|error| {
         ApiError::failed(format!("cannot parse the daemon's response (is it a different version?): {error}"))
     })
@@ -346,13 +344,13 @@ pub(crate) fn typed<T: DeserializeOwned>(answer: &RawValue) -> ApiResult<T> {
 
 #[cfg(test)]
 mod tests {
+    use folklore_config::DaemonNotice;
     use tokio::{
         io::{AsyncReadExt, AsyncWriteExt},
         net::TcpListener,
     };
 
     use super::*;
-    use crate::config::home::DaemonNotice;
 
     const SHORT: Liveness =
         Liveness { every: Duration::from_millis(50), timeout: Duration::from_millis(200), misses: 3 };

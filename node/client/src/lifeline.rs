@@ -18,7 +18,7 @@ use tempfile::NamedTempFile;
 const VARIABLE: &str = "FOLKLORE_LIFELINE";
 
 /// The owner's end. Dropping it ends the helpers.
-pub(crate) struct Lifeline(NamedTempFile);
+pub struct Lifeline(NamedTempFile);
 
 impl Lifeline {
     /// Creates its file in `dir`, which must be an absolute path.
@@ -35,7 +35,7 @@ impl Lifeline {
 }
 
 /// Calls `stop` on another thread once this process's owner has ended. Does nothing if there is no owner.
-pub(crate) fn on_cut(stop: impl FnOnce() + Send + 'static) {
+pub fn on_cut(stop: impl FnOnce() + Send + 'static) {
     let Some(path) = env::var_os(VARIABLE).map(PathBuf::from) else { return };
     thread::spawn(move || {
         // An owner that has ended may have removed the file.

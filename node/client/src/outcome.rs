@@ -1,14 +1,12 @@
 //! Classifies the result of posting an event.
 
+use folklore_events::EventReply;
 use reqwest::StatusCode;
 
-use crate::{
-    conversations::EventReply,
-    interfaces::client::{Client, DaemonCallError},
-};
+use crate::{Client, DaemonCallError};
 
 /// The result of one attempt. A string is the reason to show to the user.
-pub(super) enum Outcome {
+pub(crate) enum Outcome {
     Answered(EventReply),
     /// No daemon has seen the event. The sender should start one and try again.
     NeedsStart,
@@ -67,13 +65,11 @@ impl Outcome {
 mod tests {
     use std::path::Path;
 
+    use folklore_api::ApiError;
+    use folklore_config::{DaemonNotice, Home};
     use tokio::net::TcpSocket;
 
     use super::*;
-    use crate::{
-        api::ApiError,
-        config::home::{DaemonNotice, Home},
-    };
 
     /// A client, and the socket that reserves its port without listening.
     fn client_without_daemon(dir: &Path) -> (Client, TcpSocket) {

@@ -9,16 +9,15 @@ use std::{
     process::{Command, Stdio},
 };
 
+use folklore_api::Build;
+use folklore_config::{Home, environment::service_variables};
+
 use super::detach;
-use crate::{
-    api::version::Build,
-    config::{environment::service_variables, home::Home},
-};
 
 /// A running daemon that is older than this program, or lacks variables that this process could give it.
-pub(crate) struct Outdated {
+pub struct Outdated {
     pub pid: u32,
-    pub is_older: bool,
+    pub(crate) is_older: bool,
     /// Whether Folklore started it, as opposed to a person or a service manager.
     pub is_detached: bool,
     /// Whether its successor should get this process's [`service_variables`].
@@ -59,7 +58,7 @@ impl Outdated {
 }
 
 /// Restarts the daemon if it is outdated, and waits for any restart in progress. Returns a warning if it stays outdated.
-pub(crate) fn restart(dir: &Path) -> Option<String> {
+pub fn restart(dir: &Path) -> Option<String> {
     let is_due = Outdated::find(dir).is_some_and(|daemon| daemon.is_detached);
     let output = (is_due || detach::is_restarting(dir)).then(|| restart_command(dir)?.stderr(Stdio::piped()).output());
     let failure = match output {

@@ -9,11 +9,10 @@ use std::{
     sync::Arc,
 };
 
+use folklore_config::private_files::{self as files, HOOKS_DIR};
+use folklore_events::{DropCause, Event, EventKind, Losses, Origin, digest};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-
-use super::files::{self, HOOKS_DIR};
-use crate::conversations::{DropCause, Event, EventKind, Losses, Origin, digest};
 
 /// The lost replies that are kept for a session. The earliest stay, because the first may have been the briefing.
 const MAX_LOST_REPLIES: usize = 8;
@@ -22,7 +21,7 @@ const UNREAD_EVENT: &str = "unread";
 
 /// Where the drops of a hook or a relay are counted.
 #[derive(Clone)]
-pub(crate) struct Drops {
+pub struct Drops {
     losses: Losses,
     is_remote: bool,
 }
@@ -33,7 +32,7 @@ impl Drops {
         Self { losses: Losses::new(home), is_remote }
     }
 
-    pub fn add(&self, cause: DropCause, events: usize) {
+    pub(crate) fn add(&self, cause: DropCause, events: usize) {
         self.losses.add_dropped(cause, events as u64);
         if self.is_remote {
             self.losses.add_unreported(events as u64);
@@ -42,7 +41,7 @@ impl Drops {
 }
 
 #[derive(Clone, Copy, PartialEq)]
-pub(super) enum Fate {
+pub(crate) enum Fate {
     Undelivered,
     Answered,
     /// The queued event tells the daemon that its reply was lost.
@@ -94,7 +93,7 @@ struct State {
 
 /// How a hook call has ended.
 #[derive(Clone, Copy, PartialEq)]
-pub(crate) enum HookExit {
+pub enum HookExit {
     /// Its output, if it has any, has reached the client.
     Replied,
     Failed,
@@ -104,11 +103,11 @@ pub(crate) enum HookExit {
 
 /// Shared by the thread that works on a call and the one that may abandon it.
 #[derive(Clone, Default)]
-pub(crate) struct DeliveryProgress(Arc<Mutex<State>>);
+pub struct DeliveryProgress(Arc<Mutex<State>>);
 
 impl DeliveryProgress {
     /// For a call whose reply reaches the agent, and so can make up for the session's lost replies.
-    pub(super) fn track_replies(&self, home: &Path, agent: &str, session: &str) {
+    pub fn track_replies(&self, home: &Path, agent: &str, session: &str) {
         // The file expires with the other state in its folder.
         let name = digest(&[agent, session, "lost replies"]);
         self.0.lock().path = Some(home.join(HOOKS_DIR).join("clients").join(name));
@@ -120,7 +119,7 @@ impl DeliveryProgress {
     }
 
     /// Tracks the call's `events`. Returns those to deliver before them, which report the session's lost replies.
-    pub(super) fn track(&self, events: &[&Event]) -> Vec<Event> {
+    pub fn track(&self, events: &[&Event]) -> Vec<Event> {
         let path = self.0.lock().path.clone();
         let mut reports = Vec::new();
         if let (Some(path), Some(first)) = (path, events.first()) {
@@ -137,7 +136,7 @@ impl DeliveryProgress {
     }
 
     /// Notes what became of an event. One that was stored is not dropped by a later attempt.
-    pub(super) fn note(&self, event: &str, fate: Fate) {
+    pub(crate) fn note(&self, event: &str, fate: Fate) {
         let mut state = self.0.lock();
         for tracked in state.events.iter_mut().flatten().filter(|tracked| tracked.reply.event == event) {
             if tracked.fate == Fate::Undelivered || !matches!(fate, Fate::Dropped(_)) {
@@ -146,7 +145,7 @@ impl DeliveryProgress {
         }
     }
 
-    pub(super) fn drop_all(&self, cause: DropCause) {
+    pub fn drop_all(&self, cause: DropCause) {
         self.0.lock().events.iter_mut().flatten().for_each(|tracked| tracked.fate = Fate::Dropped(cause));
     }
 
@@ -182,7 +181,7 @@ impl DeliveryProgress {
 }
 
 /// The events and replies that a call has lost.
-pub(crate) struct Casualties {
+pub struct Casualties {
     dropped: Vec<DropCause>,
     replies: Vec<LostReply>,
     path: Option<PathBuf>,

@@ -15,13 +15,13 @@ use hyper_util::client::proxy::matcher::Matcher;
 use reqwest::Url;
 
 /// Names the proxy for a remote daemon, whatever its scheme and the other variables.
-pub(super) const PROXY_VARIABLE: &str = "FOLKLORE_PROXY";
+pub(crate) const PROXY_VARIABLE: &str = "FOLKLORE_PROXY";
 /// A hook has 800 ms in all.
 const LOOKUP_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// How a daemon is reached. Displays as a phrase that follows its URL, and never with the proxy's credentials.
 #[derive(Clone)]
-pub(super) enum Route {
+pub(crate) enum Route {
     Direct,
     Proxy {
         variable: String,
@@ -103,7 +103,7 @@ impl fmt::Display for Route {
 
 /// Whether the daemon's name does not resolve, or no address of it has a route. False in doubt, and for a daemon that
 /// is merely down. Nothing is sent to the daemon.
-pub(super) fn is_unreachable(daemon: &Url) -> bool {
+pub(crate) fn is_unreachable(daemon: &Url) -> bool {
     let (sender, resolved) = mpsc::channel();
     let daemon = daemon.clone();
     // The system's resolver has no timeout.

@@ -6,19 +6,21 @@ use std::{
     time::SystemTime,
 };
 
-use super::{
-    client_error::HookClientError,
-    files::{self, FileError},
-    progress::{DeliveryProgress, Fate},
+use folklore_config::{
+    Home,
+    private_files::{self as files, FileError},
 };
+use folklore_events::{Spool, Spooled, digest};
+
 use crate::{
-    config::home::Home,
-    conversations::{Spool, Spooled, digest},
-    interfaces::client::{Client, outdated::Outdated},
+    Client,
+    client_error::HookClientError,
+    outdated::Outdated,
+    progress::{DeliveryProgress, Fate},
 };
 
 #[derive(Clone)]
-pub(super) enum Queue {
+pub(crate) enum Queue {
     /// The home's daemon reads the spool by itself.
     Spool { home: PathBuf },
     /// A remote daemon cannot read files here, so later deliveries resend what waits. A token may select the bank, so

@@ -7,6 +7,13 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_api::{ApiError, ApiResult, ErrorCode, GradeRequest, Graded, ScriptRequest, ScriptResponse};
+use folklore_events::{
+    BatchReply, ConversationEnd, ConversationEnded, DropCause, Event, EventBatch, EventReply, FindReceipt,
+    GatewayReply, GatewayRequest, Leading, ReceiptSearch, SaveReceipt, StandbyFiles, digest, gateways::ROUTE,
+    standby_files,
+};
+use folklore_scope::Environment;
 use parking_lot::Mutex;
 use reqwest::StatusCode;
 use serde::{
@@ -15,24 +22,13 @@ use serde::{
 };
 use tokio::time::timeout;
 
-use super::{
+use crate::{
+    Client, DaemonCallError,
     client_error::HookClientError,
     delivery::{Delivery, Sender},
+    remote::Remote,
     starvation::Deadline,
     throttle::Throttle,
-};
-use crate::{
-    api::{ApiError, ApiResult, ErrorCode, GradeRequest, Graded, ScriptRequest, ScriptResponse},
-    conversations::{
-        ConversationEnd, ConversationEnded, DropCause, Event, EventReply,
-        batch::{BatchReply, EventBatch},
-        digest,
-        gateways::{self, GatewayReply, GatewayRequest},
-        receipts::{FindReceipt, Leading, ReceiptSearch, SaveReceipt},
-        standby_files::{self, StandbyFiles},
-    },
-    environment::Environment,
-    interfaces::client::{Client, DaemonCallError, remote::Remote},
 };
 
 /// After this time an event is spooled.
@@ -45,7 +41,7 @@ const SCRIPT_TIMEOUT: Duration = Duration::from_secs(15);
 const REPEAT_INTERVAL: Duration = Duration::from_secs(60);
 
 /// What became of a message for the daemon.
-pub(crate) enum Posted {
+pub enum Posted {
     Answered(EventReply),
     /// The home's daemon will read it from its spool.
     Spooled,
@@ -57,14 +53,14 @@ pub(crate) enum Posted {
 
 /// A text for the model.
 #[derive(Debug, Clone)]
-pub(crate) struct ModelContext {
+pub struct ModelContext {
     /// The id for receipts.
     pub id: Option<u64>,
     pub text: Arc<str>,
     pub leading: Option<Leading>,
 }
 
-pub(crate) struct Relay {
+pub struct Relay {
     pub home: PathBuf,
     delivery: Delivery,
     warnings: Throttle,
@@ -175,7 +171,7 @@ impl Relay {
     /// `None` if the daemon does not answer.
     pub async fn coordinate(&self, request: &GatewayRequest) -> Option<ApiResult<GatewayReply>> {
         let client = self.delivery.client()?;
-        match timeout(CALL_TIMEOUT, client.try_post(gateways::ROUTE, request)).await.ok()? {
+        match timeout(CALL_TIMEOUT, client.try_post(ROUTE, request)).await.ok()? {
             Ok(reply) => Some(Ok(reply)),
             Err(error) => self.refusal(&client, error).map(Err),
         }

@@ -9,18 +9,18 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
+use folklore_api::{ApiError, Build};
 use parking_lot::RwLock;
 use reqwest::{Certificate, Url};
 
 use super::proxy::{Route, is_unreachable};
-use crate::api::{ApiError, version::Build};
 
 /// The token has no flag, because other users of a machine can read command lines.
 pub(crate) const TOKEN_VARIABLE: &str = "FOLKLORE_TOKEN";
 
 /// Invalid connection settings. No message repeats the URL, which may hold a secret by mistake.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum RemoteError {
+pub enum RemoteError {
     #[error("invalid --url or FOLKLORE_URL: expected http[s]://HOST[:PORT][/PREFIX]")]
     Url,
     #[error("the URL must have no credentials, query or fragment: put the token in {TOKEN_VARIABLE}")]
@@ -40,7 +40,7 @@ impl From<RemoteError> for ApiError {
 }
 
 /// A token whose secret may change while its clients run.
-pub(crate) struct RotatingToken {
+pub struct RotatingToken {
     /// Identifies the token across its secrets.
     pub name: String,
     pub secret: RwLock<String>,
@@ -54,7 +54,7 @@ impl fmt::Debug for RotatingToken {
 
 /// A remote daemon. Displays as its base URL, without a final slash.
 #[derive(Debug, Clone)]
-pub(crate) struct Remote {
+pub struct Remote {
     url: Url,
     /// An absolute path. Its certificates replace those of the system.
     ca_file: Option<PathBuf>,
@@ -65,7 +65,7 @@ pub(crate) struct Remote {
 }
 
 impl Remote {
-    pub(crate) fn new(url: &str, ca_file: Option<&Path>) -> Result<Self, RemoteError> {
+    pub fn new(url: &str, ca_file: Option<&Path>) -> Result<Self, RemoteError> {
         let url =
             Url::parse(url).ok().filter(|url| ["http", "https"].contains(&url.scheme())).ok_or(RemoteError::Url)?;
         if !url.username().is_empty() || url.password().or(url.query()).or(url.fragment()).is_some() {
@@ -76,7 +76,7 @@ impl Remote {
     }
 
     /// How this process reaches the daemon.
-    pub(super) fn route(&self) -> &Route {
+    pub(crate) fn route(&self) -> &Route {
         self.route.get_or_init(|| Route::to(&self.url, |name| env::var(name).ok(), is_unreachable))
     }
 
@@ -85,7 +85,7 @@ impl Remote {
     }
 
     /// The certificates that replace the system's, if any do.
-    pub(super) fn roots(&self) -> Result<Option<Vec<Certificate>>, RemoteError> {
+    pub(crate) fn roots(&self) -> Result<Option<Vec<Certificate>>, RemoteError> {
         let is_plain = [&self.url].into_iter().chain(self.route().proxy()).all(|url| url.scheme() == "http");
         match &self.ca_file {
             Some(path) => certificates(path).map(Some),
@@ -94,12 +94,12 @@ impl Remote {
         }
     }
 
-    pub(crate) fn ca_file(&self) -> Option<&Path> {
+    pub fn ca_file(&self) -> Option<&Path> {
         self.ca_file.as_deref()
     }
 
     /// The flags that select this daemon in another `folklore` process.
-    pub(crate) fn flags(&self) -> Vec<OsString> {
+    pub fn flags(&self) -> Vec<OsString> {
         let ca_file = self.ca_file.iter().flat_map(|path| ["--ca-file".into(), path.into()]);
         ["--url".into(), self.to_string().into()].into_iter().chain(ca_file).collect()
     }
@@ -117,7 +117,7 @@ impl fmt::Display for Remote {
 }
 
 /// Reads the bearer token from the environment.
-pub(crate) fn token() -> Result<String, RemoteError> {
+pub fn token() -> Result<String, RemoteError> {
     let token = env::var(TOKEN_VARIABLE).unwrap_or_default().trim().to_owned();
     let is_valid = !token.is_empty() && token.bytes().all(|byte| byte.is_ascii_graphic());
     is_valid.then_some(token).ok_or(RemoteError::Token)
@@ -134,6 +134,6 @@ fn bad_ca_file(path: &Path, reason: impl fmt::Display) -> RemoteError {
 }
 
 /// The outer errors of `reqwest` only say that a request failed.
-pub(super) fn root_cause(error: &reqwest::Error) -> String {
+pub(crate) fn root_cause(error: &reqwest::Error) -> String {
     iter::successors(error.source(), |&cause| cause.source()).last().unwrap_or(error).to_string()
 }

@@ -18,7 +18,7 @@ const MIN_STARVED_WAIT: Duration = Duration::from_millis(50);
 
 /// A deadline that moves if the process is starved. Nothing is measured before the usual time has passed.
 #[derive(Clone, Copy)]
-pub(crate) struct Deadline {
+pub struct Deadline {
     pub usual: Instant,
     /// When `main` was ready to read the event, and how long a starved process may have existed by the deadline.
     extension: Option<(Instant, Duration)>,

@@ -2,14 +2,14 @@
 
 use std::{fs::File, io::Write};
 
+use folklore_api::{ApiError, ApiResult, ImportEvent};
 use reqwest::{Body, Method, RequestBuilder, Response, StatusCode, header::CONTENT_TYPE};
 use serde_json::{Value, value::RawValue};
 use tokio_util::io::ReaderStream;
 
 use super::http::{Client, DaemonCallError};
-use crate::api::{ApiError, ApiResult, ImportEvent};
 
-pub(crate) const UPLOAD_CHUNK_BYTES: usize = 64 * 1024;
+pub const UPLOAD_CHUNK_BYTES: usize = 64 * 1024;
 /// Holds one import event, which lists a file's lessons and skipped items.
 const MAX_LINE_BYTES: usize = 64 * 1024 * 1024;
 
@@ -38,7 +38,7 @@ impl Client {
 }
 
 /// A streamed response.
-pub(crate) struct Download {
+pub struct Download {
     response: Response,
     client: Client,
     buffered: Vec<u8>,

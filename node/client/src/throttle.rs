@@ -8,7 +8,7 @@ use tokio::time::Instant;
 const INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
-pub(super) struct Throttle {
+pub(crate) struct Throttle {
     last: Mutex<Option<Instant>>,
 }
 

@@ -43,11 +43,11 @@ macro_rules! section {
             }
         }
 
-        impl $crate::config::declare::Declared for $name {
+        impl $crate::declare::Declared for $name {
             #[cfg(test)]
             const ABOUT: &str = concat!($($about),+);
 
-            fn settings(key: &str) -> Vec<$crate::config::declare::Setting> {
+            fn settings(key: &str) -> Vec<$crate::declare::Setting> {
                 let mut settings = Vec::new();
                 $(for setting in <$type>::settings(&format!("{key}.{}", stringify!($field))) {
                     $(let setting = setting.doc_line($meaning);)*
@@ -63,10 +63,10 @@ macro_rules! section {
     (@default) => { Default::default() };
 }
 
-pub(super) use section;
+pub(crate) use section;
 
 /// A single value, or a section of them.
-pub(super) trait Declared {
+pub(crate) trait Declared {
     /// The doc comment of a section.
     #[cfg(test)]
     const ABOUT: &str = "";
@@ -91,7 +91,7 @@ impl<T: HasKind + Default + Serialize> Declared for T {
 }
 
 /// What a field declares.
-pub(super) struct Setting {
+pub(crate) struct Setting {
     /// `*` stands for a name that the user chooses.
     pub key: String,
     pub kind: Kind,

@@ -3,11 +3,11 @@
 use std::{env, ffi::OsString};
 
 /// Set for a daemon that `folklore mcp` starts. MCP clients give their servers only a few variables.
-pub(crate) const STARTED_BY_MCP: &str = "FOLKLORE_STARTED_BY_MCP";
+pub const STARTED_BY_MCP: &str = "FOLKLORE_STARTED_BY_MCP";
 /// Set for a daemon that a hook starts.
-pub(crate) const STARTED_BY_HOOK: &str = "FOLKLORE_STARTED_BY_HOOK";
+pub const STARTED_BY_HOOK: &str = "FOLKLORE_STARTED_BY_HOOK";
 /// Set for a daemon that a gateway starts. Such a daemon gives way to one in the foreground.
-pub(crate) const STARTED_BY_GATEWAY: &str = "FOLKLORE_STARTED_BY_GATEWAY";
+pub const STARTED_BY_GATEWAY: &str = "FOLKLORE_STARTED_BY_GATEWAY";
 const KEY_VARIABLES: [&str; 7] = [
     "FOLKLORE_LLM_KEY",
     "FOLKLORE_EMBEDDER_KEY",
@@ -43,12 +43,12 @@ pub(crate) fn missing_variables(uses_service: bool) -> Vec<String> {
 }
 
 /// Called by a daemon: whether it has the variables of one session of a coding agent, which its project may have set.
-pub(crate) fn is_from_session() -> bool {
+pub fn is_from_session() -> bool {
     value(STARTED_BY_HOOK).is_some() || value(STARTED_BY_MCP).is_some()
 }
 
 /// This process's variables for reaching model and embedding services.
-pub(crate) fn service_variables() -> impl Iterator<Item = (&'static str, OsString)> {
+pub fn service_variables() -> impl Iterator<Item = (&'static str, OsString)> {
     KEY_VARIABLES.into_iter().chain(NETWORK_VARIABLES).filter_map(|name| Some((name, value(name)?)))
 }
 

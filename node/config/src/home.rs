@@ -3,50 +3,38 @@
 //! `home/files.rs` lists its files.
 
 mod configured;
-mod damage;
-mod directory;
-mod error;
-pub(crate) mod files;
-mod identity;
+pub(crate) mod damage;
+pub(crate) mod directory;
+pub(crate) mod error;
+pub mod files;
+pub(crate) mod identity;
 mod log_lengths;
-pub(crate) mod mailboxes;
-mod manifest;
-mod notice;
-mod repair;
-mod serving;
-mod tokens;
+pub mod mailboxes;
+pub(crate) mod manifest;
+pub(crate) mod notice;
+pub(crate) mod repair;
+pub(crate) mod serving;
+pub(crate) mod tokens;
 
-pub(crate) use self::{
-    damage::DamagedFile,
-    directory::{IDENTITY, STORE},
-    identity::refuse_secret,
-    manifest::Membership,
-    repair::Repair,
-    serving::LOCK,
-    tokens::{TOKENS, drop_tokens_missing_from, has_tokens},
-};
-pub use self::{
-    directory::Home,
-    error::{HomeError, MAX_TICKETS},
-    notice::DaemonNotice,
-    serving::HomeLock,
-};
+pub(crate) use self::{directory::Home, error::HomeError};
 
 /// Name of the bank that a fresh home owns.
 pub const DEFAULT_BANK: &str = super::settings::DEFAULT_BANK_NAME;
 /// The default file with a private network's key.
-pub(crate) const SWARM_KEY: &str = "swarm.key";
+pub const SWARM_KEY: &str = "swarm.key";
 /// Store setting with the id of the default bank, unless one is pinned.
-pub(crate) const DEFAULT_BANK_SETTING: &str = "default-bank";
+pub const DEFAULT_BANK_SETTING: &str = "default-bank";
 
 #[cfg(test)]
 mod tests {
     use std::fs;
 
+    use folklore_api::Ticket;
+    use folklore_embedding::EmbedderSettings;
     use folklore_protocol::Keypair;
 
     use super::{manifest::MANIFEST, serving::DAEMON, *};
-    use crate::{api::ticket::Ticket, embedding::EmbedderSettings};
+    use crate::{DaemonNotice, IDENTITY};
 
     fn fresh() -> (tempfile::TempDir, Home) {
         let dir = tempfile::tempdir().unwrap();

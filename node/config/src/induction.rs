@@ -1,6 +1,6 @@
 //! Model and budget settings for induction: the `induction` section, with per-request overrides.
 
-mod tuning;
+pub(crate) mod tuning;
 
 use std::{fmt::Display, ops::RangeInclusive, path::PathBuf};
 
@@ -11,10 +11,10 @@ use folklore_models::{
 };
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::tuning::{FLEET_WINDOW, InductionSettings, MAX_CONCURRENCY, Tuning};
+pub(crate) use self::tuning::{InductionSettings, Tuning};
 
 /// The names of the APIs and clients that can be asked.
-pub(crate) const PROVIDERS: [&str; 6] = ["openai", "gemini", "anthropic", "claude-code", "codex", "gemini-cli"];
+pub const PROVIDERS: [&str; 6] = ["openai", "gemini", "anthropic", "claude-code", "codex", "gemini-cli"];
 /// The default limit on calls in an hour.
 pub const DEFAULT_CALLS_AN_HOUR: u32 = 1_000;
 /// The default limit on the tokens of prompts and answers in an hour, which allows 4,000 for each call.
@@ -22,20 +22,20 @@ pub const DEFAULT_TOKENS_AN_HOUR: u64 = 4_000_000;
 /// The default timeout of a call, the same as in the providers' own libraries.
 pub const DEFAULT_TIMEOUT_S: u64 = 600;
 /// The default for a self-hosted model, which may run on a CPU.
-pub(crate) const SELF_HOSTED_TIMEOUT_S: u64 = 1_800;
+pub const SELF_HOSTED_TIMEOUT_S: u64 = 1_800;
 /// The longest timeout that can be configured.
 const MAX_TIMEOUT_S: u64 = 3_600;
 /// The default size of the runs in a prompt. A small context window lowers it.
 pub const DEFAULT_PROMPT_BYTES: usize = 48 * 1024;
 /// The valid range of `prompt_bytes`.
 pub const PROMPT_BYTES: RangeInclusive<usize> = 4 * 1024..=1024 * 1024;
-pub(crate) const DEFAULT_ENDED: bool = true;
-pub(crate) const DEFAULT_JUDGE: bool = true;
-pub(crate) const DEFAULT_PROCEDURES: bool = false;
+pub const DEFAULT_ENDED: bool = true;
+pub const DEFAULT_JUDGE: bool = true;
+pub const DEFAULT_PROCEDURES: bool = false;
 
 /// Why induction settings are invalid.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum InductionError {
+pub enum InductionError {
     #[error(transparent)]
     Field(#[from] serde_path_to_error::Error<serde_json::Error>),
     #[error("no provider is named: {}", PROVIDERS.join(", "))]
@@ -72,7 +72,7 @@ where
 }
 
 /// Whether two base URLs of `provider` name one service. `None` is the provider's own URL.
-pub(crate) fn is_same_address(provider: Option<ChatProvider>, a: Option<&str>, b: Option<&str>) -> bool {
+pub fn is_same_address(provider: Option<ChatProvider>, a: Option<&str>, b: Option<&str>) -> bool {
     let [a, b] = [a, b].map(|url| Some(url.or(provider.map(ChatProvider::default_url))?.trim_end_matches('/')));
     a == b
 }
@@ -123,7 +123,7 @@ pub struct InductionOptions {
 
 impl InductionOptions {
     /// Selects one of [`PROVIDERS`].
-    pub(crate) fn with_provider(self, name: &str) -> Result<Self, InductionError> {
+    pub fn with_provider(self, name: &str) -> Result<Self, InductionError> {
         if let Some(client) = Client::named(name) {
             if self.url.is_some() || self.key_file.is_some() {
                 return Err(InductionError::ClientAsService(client.name()));
@@ -134,12 +134,12 @@ impl InductionOptions {
     }
 
     /// The name of the API or client, as in [`PROVIDERS`].
-    pub(crate) fn provider_name(&self) -> Option<&'static str> {
+    pub fn provider_name(&self) -> Option<&'static str> {
         self.client().map(Client::name).or(self.provider.map(ChatProvider::as_str))
     }
 
     /// The client that is asked instead of an API. `gemini` names both, and the API needs a model.
-    pub(crate) fn client(&self) -> Option<Client> {
+    pub fn client(&self) -> Option<Client> {
         let is_bare = self.url.is_none() && self.model.is_none() && self.key_file.is_none();
         if is_bare && self.provider == Some(ChatProvider::Gemini) {
             return Some(Client::GeminiCli);
@@ -152,7 +152,7 @@ impl InductionOptions {
     }
 
     /// Whether `other` names the same API or client.
-    pub(crate) fn has_provider_of(&self, other: &Self) -> bool {
+    pub fn has_provider_of(&self, other: &Self) -> bool {
         self.provider == other.provider && self.named_client() == other.named_client()
     }
 
@@ -244,21 +244,21 @@ impl Target {
         }
     }
 
-    pub(crate) fn client(&self) -> Option<Client> {
+    pub fn client(&self) -> Option<Client> {
         Client::at(&self.url)
     }
 
     /// The model and its URL, for display.
-    pub(crate) fn describe(&self) -> String {
+    pub fn describe(&self) -> String {
         if self.client().is_some() { self.name() } else { format!("{} at {}", self.name(), self.url) }
     }
 
-    pub(crate) fn is_self_hosted(&self) -> bool {
+    pub fn is_self_hosted(&self) -> bool {
         Endpoint::parse(&self.url).is_ok_and(|endpoint| endpoint.is_self_hosted())
     }
 
     /// The variables that may hold the key, in order of precedence.
-    pub(crate) fn key_variables(&self) -> Vec<&'static str> {
+    pub fn key_variables(&self) -> Vec<&'static str> {
         match Endpoint::parse(&self.url) {
             Ok(endpoint) => endpoint.key_variables(self.provider),
             Err(_) => self.provider.key_variables().to_vec(),

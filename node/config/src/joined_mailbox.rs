@@ -2,17 +2,17 @@
 
 use std::path::Path;
 
+use folklore_privacy::Readers;
+use folklore_workspace::Project;
 use serde::{Deserialize, Serialize};
 
-use super::location::MailboxLocation;
 use crate::{
-    config::home::{Home, HomeError, mailboxes::MAILBOXES},
-    privacy::readers::Readers,
-    workspace::project::Project,
+    home::{Home, HomeError, mailboxes::MAILBOXES},
+    mailbox_location::MailboxLocation,
 };
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct JoinedMailbox {
+pub struct JoinedMailbox {
     /// The bank's id in hex.
     pub bank: String,
     #[serde(flatten)]
@@ -38,7 +38,7 @@ impl JoinedMailbox {
         Ok(home.read_json(MAILBOXES, "remove it, and run 'folklore team join' in each checkout")?.unwrap_or_default())
     }
 
-    pub(super) fn save(home: &Home, all: &[Self]) -> Result<(), HomeError> {
+    pub fn save(home: &Home, all: &[Self]) -> Result<(), HomeError> {
         home.write_json(MAILBOXES, &all)
     }
 
@@ -60,7 +60,7 @@ impl JoinedMailbox {
 }
 
 /// The id of the team bank that the home has joined for `project`. For the daemon's clients.
-pub(crate) fn team_bank(home: &Path, project: &Project) -> Option<String> {
+pub fn team_bank(home: &Path, project: &Project) -> Option<String> {
     let tags = project.tags();
     JoinedMailbox::load(&Home::at(home))
         .ok()?
@@ -71,7 +71,7 @@ pub(crate) fn team_bank(home: &Path, project: &Project) -> Option<String> {
 
 /// The teams that a home has joined with `--ci`. For the daemon's clients.
 #[derive(Default)]
-pub(crate) struct SandboxTeams(Vec<JoinedMailbox>);
+pub struct SandboxTeams(Vec<JoinedMailbox>);
 
 impl SandboxTeams {
     /// Damaged settings count as none. The daemon reports them.

@@ -11,7 +11,7 @@ use Kind::{
 };
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Kind {
+pub enum Kind {
     Bool,
     Count,
     Seconds,
@@ -30,7 +30,7 @@ pub(super) enum Kind {
 }
 
 /// A type that a setting can have.
-pub(super) trait HasKind {
+pub(crate) trait HasKind {
     const KIND: Kind;
 }
 
@@ -76,11 +76,11 @@ impl HasKind for Vec<String> {
 
 #[derive(Debug, thiserror::Error)]
 #[error("expected {0}")]
-pub(super) struct Expected(pub String);
+pub(crate) struct Expected(pub String);
 
 impl Kind {
     /// Converts the text of a variable. Invalid text stays a string, which [`Self::check`] rejects.
-    pub fn parse(self, text: &str) -> Value {
+    pub(crate) fn parse(self, text: &str) -> Value {
         let parsed = match self {
             Bool => match text.trim().to_lowercase().as_str() {
                 "true" | "1" | "yes" | "on" => Some(true.into()),
@@ -100,7 +100,7 @@ impl Kind {
     }
 
     /// The error never quotes the value, which may be a misplaced secret.
-    pub fn check(self, value: &Value) -> Result<(), Expected> {
+    pub(crate) fn check(self, value: &Value) -> Result<(), Expected> {
         let text = value.as_str();
         let socket = || text?.parse::<SocketAddr>().ok();
         let all = |test: fn(&str) -> bool| {
@@ -136,7 +136,7 @@ fn is_committer(text: &str) -> bool {
 }
 
 /// Whether `text` has the form of a ticket or a token.
-pub(super) fn is_credential(text: &str) -> bool {
+pub(crate) fn is_credential(text: &str) -> bool {
     let body = text.strip_prefix("folklore1").or(text.strip_prefix("flk_"));
     body.is_some_and(|body| body.len() >= 32 && body.trim_end().bytes().all(|byte| byte.is_ascii_alphanumeric()))
 }

@@ -9,6 +9,8 @@ use std::{
 };
 
 use clap::{ArgMatches, Id, parser::ValueSource};
+use folklore_api::{ApiError, ApiResult};
+use folklore_formats::brief;
 use serde::Deserialize;
 use serde_json::Value;
 use toml::de::{DeTable, ValueDeserializer};
@@ -18,23 +20,19 @@ use super::{
     kind::{Kind, is_credential},
     schema::{RETIRED, TABLES, section_of, variable},
 };
-use crate::{
-    api::{ApiError, ApiResult, json},
-    privacy::sanitize::brief,
-};
 
 const MAX_FILE_BYTES: u64 = 1024 * 1024;
 
-pub(super) type Layer = BTreeMap<String, SourcedValue>;
+pub(crate) type Layer = BTreeMap<String, SourcedValue>;
 
 #[derive(Clone, PartialEq, Eq)]
-pub(super) struct SourcedValue {
+pub(crate) struct SourcedValue {
     pub value: Value,
     pub source: SettingSource,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum SettingSource {
+pub(crate) enum SettingSource {
     Default,
     File { path: PathBuf, line: usize },
     Variable(String),
@@ -71,7 +69,7 @@ impl SourcedValue {
 }
 
 /// Reads UTF-8, or UTF-16 as PowerShell writes it.
-pub(crate) fn read_text(path: &Path) -> io::Result<String> {
+pub fn read_text(path: &Path) -> io::Result<String> {
     let mut file = File::open(path)?.take(MAX_FILE_BYTES + 1);
     let mut bytes = Vec::new();
     file.read_to_end(&mut bytes)?;
@@ -81,7 +79,7 @@ pub(crate) fn read_text(path: &Path) -> io::Result<String> {
     folklore_os::text::decode(&bytes).exact().map(str::to_owned)
 }
 
-pub(super) fn from_toml(path: &Path, text: &str) -> ApiResult<Layer> {
+pub(crate) fn from_toml(path: &Path, text: &str) -> ApiResult<Layer> {
     let line_at = |offset: usize| text.bytes().take(offset).filter(|byte| *byte == b'\n').count();
     let source_at = |offset| SettingSource::File { path: path.to_owned(), line: line_at(offset) + 1 };
     // The parser's own rendering quotes the line, which may hold a ticket.
@@ -115,7 +113,7 @@ pub(super) fn from_toml(path: &Path, text: &str) -> ApiResult<Layer> {
 }
 
 /// Checks that the file could have `value` for `key`. The error names the key.
-pub(crate) fn check_setting(key: &str, value: &Value) -> Result<(), String> {
+pub fn check_setting(key: &str, value: &Value) -> Result<(), String> {
     let reason = match kind_of(key).map(|kind| kind.check(value)) {
         Some(Ok(())) => return Ok(()),
         Some(Err(expected)) => expected.to_string(),
@@ -132,13 +130,15 @@ fn describe(key: &str, reason: impl fmt::Display) -> String {
     format!("{}: {reason}", brief(key))
 }
 
-pub(super) fn kind_of(key: &str) -> Option<Kind> {
+pub(crate) fn kind_of(key: &str) -> Option<Kind> {
     if RETIRED.contains(&key) { Some(Kind::Bool) } else { Setting::find(key).map(|setting| setting.kind) }
 }
 
 fn unknown(key: &str) -> String {
     let name = |key: &str| key.rsplit('.').next().unwrap_or_default().trim_end_matches('s').to_owned();
-    let similar = Setting::all().map(|setting| &setting.key).filter(|known| json::same_name(&name(known), &name(key)));
+    let similar = Setting::all()
+        .map(|setting| &setting.key)
+        .filter(|known| folklore_formats::json::same_name(&name(known), &name(key)));
     match similar.min_by_key(|known| section_of(known) != section_of(key)) {
         Some(known) => format!("unknown setting; did you mean {known}?"),
         None => "unknown setting; 'folklore config show --config /dev/null' lists them".into(),
@@ -146,7 +146,7 @@ fn unknown(key: &str) -> String {
 }
 
 /// Also returns the names that look like settings but are none. They are no error, because platforms add variables.
-pub(super) fn from_variables(variables: impl Iterator<Item = (String, String)>) -> ApiResult<(Layer, Vec<String>)> {
+pub(crate) fn from_variables(variables: impl Iterator<Item = (String, String)>) -> ApiResult<(Layer, Vec<String>)> {
     let mut layer = Layer::new();
     let mut ignored = Vec::new();
     for (name, text) in variables.filter(|(name, text)| name.starts_with("FOLKLORE_") && !text.trim().is_empty()) {
@@ -174,7 +174,7 @@ fn resembles_setting(name: &str) -> bool {
 }
 
 /// The flags on a command line, which clap has validated. The id of a flag is its key.
-pub(super) fn from_flags(matches: &ArgMatches) -> Layer {
+pub(crate) fn from_flags(matches: &ArgMatches) -> Layer {
     let mut layer = Layer::new();
     for key in matches.ids().map(Id::as_str) {
         if matches.value_source(key) == Some(ValueSource::CommandLine)

@@ -3,18 +3,17 @@
 use std::path::{Path, PathBuf};
 
 use folklore_store::storage::bank::BankInfo;
+use folklore_workspace::{TeamFile, remote};
 use serde::{Deserialize, Serialize};
 
-use crate::workspace::project::{TeamFile, remote};
-
 /// A repository holds one public bank, so that its URL is enough to find it.
-pub(crate) const PUBLIC_SLOT: &str = "public";
+pub const PUBLIC_SLOT: &str = "public";
 
 /// Keys and values of a git configuration, in the order in which they apply.
-pub(super) type GitConfig = Vec<(String, String)>;
+pub type GitConfig = Vec<(String, String)>;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct MailboxLocation {
+pub struct MailboxLocation {
     /// Without credentials.
     pub url: String,
     /// The part of the refs' names that tells one repository's mailboxes apart.
@@ -24,7 +23,7 @@ pub(crate) struct MailboxLocation {
 }
 
 /// A remote of a checkout.
-pub(super) struct Remote {
+pub struct Remote {
     pub name: String,
     pub holds_mailbox: bool,
 }
@@ -35,7 +34,7 @@ impl MailboxLocation {
     }
 
     /// The mailbox in each of a checkout's remotes, `origin` first.
-    pub(super) fn in_remotes(checkout: &Path, config: &GitConfig, slot: &str) -> Vec<Self> {
+    pub fn in_remotes(checkout: &Path, config: &GitConfig, slot: &str) -> Vec<Self> {
         let mut remotes: Vec<_> = remotes(config).collect();
         remotes.sort_by_key(|(name, _)| *name != "origin");
         let at =
@@ -44,7 +43,7 @@ impl MailboxLocation {
     }
 
     /// A checkout's remotes, `origin` first. Of several URLs, the first counts, from which git fetches.
-    pub(super) fn compare_remotes(&self, checkout: &Path, config: &GitConfig) -> Vec<Remote> {
+    pub fn compare_remotes(&self, checkout: &Path, config: &GitConfig) -> Vec<Remote> {
         let mut compared: Vec<Remote> = Vec::new();
         for (name, url) in remotes(config) {
             let holds_mailbox = self.is_at(url) || stored_form(checkout, url) == self.url;
@@ -57,18 +56,18 @@ impl MailboxLocation {
     }
 
     /// The name of the folder in the home that holds the mailbox's copy.
-    pub(super) fn key(&self) -> String {
+    pub fn key(&self) -> String {
         blake3::hash(format!("{}\0{}", self.url, self.slot).as_bytes()).to_hex()[..16].to_owned()
     }
 
     /// Whether one of the checkout's remotes is on the mailbox's host. Only then may the checkout's tokens be sent
     /// there, because the team file can name any host.
-    pub(super) fn is_on_known_host(&self, checkout: &GitConfig) -> bool {
+    pub fn is_on_known_host(&self, checkout: &GitConfig) -> bool {
         remotes(checkout).any(|(_, url)| host(url) == host(&self.url))
     }
 
     /// Whether one of the checkout's remotes reaches the mailbox's host by SSH.
-    pub(super) fn is_on_ssh_host(&self, checkout: &GitConfig) -> bool {
+    pub fn is_on_ssh_host(&self, checkout: &GitConfig) -> bool {
         remotes(checkout).any(|(_, url)| !url.starts_with("http") && host(url) == host(&self.url))
     }
 
@@ -76,7 +75,7 @@ impl MailboxLocation {
     ///
     /// The checkout's own URL applies only while it names the same repository. It may have a fresh token or another
     /// protocol, but pointing `origin` at a fork must not publish the bank there.
-    pub(super) fn settings(&self, checkout: &GitConfig, mut user: GitConfig) -> GitConfig {
+    pub fn settings(&self, checkout: &GitConfig, mut user: GitConfig) -> GitConfig {
         let own_remote = remotes(checkout).find(|(_, url)| self.is_at(url));
         let url = own_remote.map_or(self.url.as_str(), |(_, url)| url);
         let mut settings = vec![("remote.mailbox.url".to_owned(), url.to_owned())];

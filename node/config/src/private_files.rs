@@ -3,16 +3,16 @@
 use std::path::PathBuf;
 
 use folklore_protocol::LessonId;
-pub(crate) use folklore_store::private_files::*;
+pub use folklore_store::private_files::*;
 
 /// The directory in a home that holds all state of the hooks.
-pub(crate) const HOOKS_DIR: &str = "hooks";
+pub const HOOKS_DIR: &str = "hooks";
 /// The file in a home that receives a background daemon's output.
-pub(crate) const DAEMON_LOG: &str = "daemon.log";
+pub const DAEMON_LOG: &str = "daemon.log";
 
 /// A durable set of lesson ids: a directory with an empty file for each.
 #[derive(Clone)]
-pub(crate) struct LessonSet(pub PathBuf);
+pub struct LessonSet(pub PathBuf);
 
 impl LessonSet {
     pub fn insert(&self, id: &LessonId) -> Result<(), FileError> {

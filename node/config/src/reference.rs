@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::{declare::Setting, kind::Expected, schema::TABLES};
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/settings.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/settings.md");
 const UPDATE: &str = "UPDATE_SETTINGS=1 cargo test --lib config::reference";
 const INTRODUCTION: &str = "\
 These are all the keys of `folklore.toml`. Each can also be set by a variable: `FOLKLORE_` and the key in capitals, with

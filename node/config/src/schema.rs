@@ -13,7 +13,7 @@ use super::{
 };
 
 /// In the order of `config show`.
-pub(super) static TABLES: LazyLock<Vec<Table>> = LazyLock::new(|| {
+pub(crate) static TABLES: LazyLock<Vec<Table>> = LazyLock::new(|| {
     vec![
         Table::of::<BankSettings>("bank"),
         Table::of::<LogSettings>("log"),
@@ -35,10 +35,10 @@ pub(super) static TABLES: LazyLock<Vec<Table>> = LazyLock::new(|| {
 });
 
 /// Former switches whose behaviour is always on. A file or a variable that still has one gets a warning.
-pub(super) const RETIRED: [&str; 3] = ["gateway.imported_runs", "gateway.rules_first", "induction.sample"];
+pub(crate) const RETIRED: [&str; 3] = ["gateway.imported_runs", "gateway.rules_first", "induction.sample"];
 
 /// The settings of one section.
-pub(super) struct Table {
+pub(crate) struct Table {
     pub section: &'static str,
     #[cfg(test)]
     pub about: &'static str,
@@ -84,20 +84,20 @@ fn capture<'a>(pattern: &str, text: &'a str) -> Option<&'a str> {
     text.strip_prefix(before)?.strip_suffix(after).filter(|name| !name.is_empty())
 }
 
-pub(super) fn variable(key: &str) -> String {
+pub(crate) fn variable(key: &str) -> String {
     format!("FOLKLORE_{}", key.replace('.', "_").to_uppercase())
 }
 
-pub(super) fn section_of(key: &str) -> &str {
+pub(crate) fn section_of(key: &str) -> &str {
     key.split_once('.').map_or(key, |(section, _)| section)
 }
 
 #[cfg(test)]
 mod tests {
+    use folklore_embedding::EmbedderOptions;
     use serde_json::json;
 
     use super::*;
-    use crate::embedding::EmbedderOptions;
 
     #[test]
     fn every_default_is_a_valid_value_and_every_embedder_option_has_a_row() {

@@ -1,8 +1,8 @@
 //! The `network` section, and the options with which a daemon runs.
 
-mod embedder;
-mod prices;
-mod sections;
+pub(crate) mod embedder;
+pub(crate) mod prices;
+pub(crate) mod sections;
 
 use std::{
     net::{Ipv4Addr, SocketAddr},
@@ -10,20 +10,19 @@ use std::{
     time::Duration,
 };
 
+use folklore_embedding::EmbedderOptions;
 use folklore_net::{Address, AddressError, NetworkLimits, RelayLimits};
 use serde::Deserialize;
 
 pub(crate) use self::{
-    embedder::{EMBEDDERS, EmbedderKeys},
-    prices::{PriceSettings, Prices, TOKEN_KINDS, priced_name},
+    embedder::EmbedderKeys,
+    prices::{PriceSettings, Prices},
     sections::{
-        BankSettings, DEFAULT_BANK_NAME, GatewaySettings, HookSettings, LOG_FORMATS, LogFormat, LogSettings,
-        MailboxSettings, McpSettings, NodeSettings, PrecedentSettings, RecallSettings, ServeSettings, ThreadSettings,
-        TokenSettings,
+        BankSettings, DEFAULT_BANK_NAME, GatewaySettings, HookSettings, LogSettings, MailboxSettings, McpSettings,
+        NodeSettings, PrecedentSettings, RecallSettings, ServeSettings, ThreadSettings, TokenSettings,
     },
 };
 use super::{declare::section, induction::InductionOptions, kind::Kind};
-use crate::embedding::EmbedderOptions;
 
 /// How a daemon is to run.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -117,7 +116,7 @@ section! {
         listen: Vec<String>,
         /// Do not listen. Peers can then reach the node only through relays.
         #[setting(tied_to = &["listen"])]
-        pub(crate) no_listen: bool,
+        pub no_listen: bool,
         /// The addresses to advertise, such as a forwarded port. The default is the listen addresses.
         #[setting(kind = Kind::Addresses)]
         announce: Vec<String>,
@@ -160,7 +159,7 @@ section! {
     /// Overrides [`NetworkLimits`].
     #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
     #[serde(default, deny_unknown_fields)]
-    struct Limits {
+    pub struct Limits {
         /// The most peers that are connected at once.
         #[setting(shown_default = NetworkLimits::default().max_peers)]
         max_peers: Option<usize>,
@@ -186,7 +185,7 @@ section! {
     /// Overrides [`RelayLimits`].
     #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
     #[serde(default, deny_unknown_fields)]
-    struct Relayed {
+    pub struct Relayed {
         /// The most peers that are reachable through this relay.
         #[setting(shown_default = RelayLimits::default().reservations)]
         reservations: Option<usize>,

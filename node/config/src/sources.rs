@@ -7,6 +7,7 @@ use std::{
 };
 
 use clap::ArgMatches;
+use folklore_api::{ApiError, ApiResult};
 use folklore_models::chat::ChatProvider;
 use folklore_store::redact::{Classes, redact};
 use serde::{Serialize, de::DeserializeOwned};
@@ -20,13 +21,12 @@ use super::{
     schema::{RETIRED, section_of},
     toml_file,
 };
-use crate::api::{ApiError, ApiResult};
 
 const HIDDEN: &str = "(hidden)";
 
 /// A setting as `config show` prints it.
 #[derive(Serialize)]
-pub(crate) struct ShownSetting {
+pub struct ShownSetting {
     pub key: String,
     /// Null if unset. Never a secret.
     pub value: Value,
@@ -34,7 +34,7 @@ pub(crate) struct ShownSetting {
 }
 
 #[derive(Default, PartialEq, Eq)]
-pub(crate) struct Sources {
+pub struct Sources {
     dir: PathBuf,
     entries: Layer,
     ignored_variables: Vec<String>,
@@ -44,13 +44,13 @@ pub(crate) struct Sources {
 
 impl Sources {
     /// The sources of a home that has only `layer`.
-    pub(super) fn new(dir: &Path, layer: Layer) -> Self {
+    pub(crate) fn new(dir: &Path, layer: Layer) -> Self {
         let mut sources = Self { dir: dir.to_owned(), ..Self::default() };
         sources.overlay(layer);
         sources
     }
 
-    pub(super) fn load(dir: &Path, matches: &ArgMatches) -> ApiResult<Self> {
+    pub(crate) fn load(dir: &Path, matches: &ArgMatches) -> ApiResult<Self> {
         let mut sources = Self::new(dir, toml_file::read(dir, toml_file::named(matches))?);
         let text = |text: OsString| text.to_string_lossy().into_owned();
         let (variables, ignored) = layer::from_variables(std::env::vars_os().map(|(k, v)| (text(k), text(v))))?;
@@ -83,7 +83,7 @@ impl Sources {
     }
 
     /// Whether `higher` changes a setting that `key` is tied to.
-    pub(super) fn is_discarded(&self, key: &str, higher: &Layer) -> bool {
+    pub(crate) fn is_discarded(&self, key: &str, higher: &Layer) -> bool {
         let Some(setting) = Setting::find(key) else { return false };
         let section = section_of(key);
         // Values that were given without a provider are meant for the one that a higher layer names.
@@ -104,12 +104,12 @@ impl Sources {
     }
 
     /// Deserialises a section whose values need no further check than the one they got when they were read.
-    pub(super) fn plain<T: DeserializeOwned>(&self, section: &str) -> ApiResult<T> {
+    pub(crate) fn plain<T: DeserializeOwned>(&self, section: &str) -> ApiResult<T> {
         serde_json::from_value(self.table(section, "")).map_err(|error| self.error(section, error))
     }
 
     /// Deserialises a section, and has `convert` validate it. An error names the key that is at fault.
-    pub(super) fn checked<R: DeserializeOwned, T: Default, E: fmt::Display>(
+    pub(crate) fn checked<R: DeserializeOwned, T: Default, E: fmt::Display>(
         &self,
         section: &str,
         convert: impl Fn(R) -> Result<T, E>,
@@ -133,7 +133,7 @@ impl Sources {
     }
 
     /// Leaves flags to the daemon, whose errors name the missing flag.
-    pub(super) fn check_requirements(&self) -> ApiResult<()> {
+    pub(crate) fn check_requirements(&self) -> ApiResult<()> {
         for Setting { key, needs, when, .. } in Setting::all().filter(|setting| !setting.needs.is_empty()) {
             let Some(SourcedValue { value, source: SettingSource::File { .. } | SettingSource::Variable(_) }) =
                 self.entries.get(key)
@@ -174,11 +174,11 @@ impl Sources {
         self.entries.get(key).map(|entry| &entry.value)
     }
 
-    pub(super) fn text(&self, key: &str) -> Option<&str> {
+    pub(crate) fn text(&self, key: &str) -> Option<&str> {
         self.value(key)?.as_str()
     }
 
-    pub(super) fn dir(&self) -> &Path {
+    pub(crate) fn dir(&self) -> &Path {
         &self.dir
     }
 
@@ -197,7 +197,7 @@ impl Sources {
     }
 
     /// Whether flags alone configure a service, and leave out its provider.
-    pub(super) fn flags_lack_provider(&self, section: &str) -> bool {
+    pub(crate) fn flags_lack_provider(&self, section: &str) -> bool {
         let mut entries = self.entries_of(section).peekable();
         entries.peek().is_some()
             && entries.all(|(_, entry)| entry.source == SettingSource::Flag)
@@ -224,7 +224,7 @@ impl Sources {
     }
 
     /// All settings, in the order of the schema. Fails for a flag whose value the file could not have.
-    pub(super) fn list(&self) -> ApiResult<Vec<ShownSetting>> {
+    pub(crate) fn list(&self) -> ApiResult<Vec<ShownSetting>> {
         let mut shown = Vec::new();
         let mut show = |key: &str, value, source: &SettingSource| {
             shown.push(ShownSetting { key: key.into(), value, source: source.to_string() });

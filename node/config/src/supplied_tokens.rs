@@ -5,15 +5,15 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_api::{ApiError, ApiResult};
 use serde_json::Value;
 
 use super::{
     layer::{self, Layer, SettingSource},
     private_files, toml_file,
 };
-use crate::api::{ApiError, ApiResult};
 
-pub(crate) struct SuppliedTokens {
+pub struct SuppliedTokens {
     path: PathBuf,
     text: String,
     layer: Layer,

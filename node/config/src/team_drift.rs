@@ -5,14 +5,12 @@
 
 use std::{fmt, path::Path};
 
-use super::settings::JoinedMailbox;
-use crate::{
-    config::home::Home,
-    workspace::project::{Project, ProjectHistory, TeamFile, remote},
-};
+use folklore_workspace::{Project, ProjectHistory, TeamFile, remote};
+
+use crate::{home::Home, joined_mailbox::JoinedMailbox};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Drift {
+pub enum Drift {
     /// The checkout that joined has another remote now.
     Renamed,
     /// Another checkout joined, under another remote. This one may well be a fork.

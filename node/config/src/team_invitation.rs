@@ -6,16 +6,15 @@ use std::{
     time::Duration,
 };
 
-use crate::{
-    config::private_files::{self, FileError, HOOKS_DIR},
-    workspace::project::TeamFile,
-};
+use folklore_workspace::TeamFile;
+
+use crate::private_files::{self, FileError, HOOKS_DIR};
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 const MAX_INVITATIONS: u8 = 3;
 
 /// The invitation to join one team: a file with the number of times that it was shown.
-pub(crate) struct TeamInvitation(PathBuf);
+pub struct TeamInvitation(PathBuf);
 
 impl TeamInvitation {
     /// `bank` is a bank's id, or the checked id of a team file.

@@ -15,7 +15,7 @@ const MIN_SECRET_BYTES: usize = 32;
 const MAX_SECRETS: usize = 8;
 
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum TokenFileError {
+pub enum TokenFileError {
     #[error("cannot read the file: {0}")]
     Read(#[from] io::Error),
     #[error("expected one word of {MIN_SECRET_BYTES} or more characters on each line: try 'openssl rand -hex 32'")]
@@ -24,7 +24,7 @@ pub(crate) enum TokenFileError {
     TooMany,
 }
 
-pub(crate) struct TokenFile {
+pub struct TokenFile {
     path: PathBuf,
     /// A pipe can be read only once.
     is_regular: bool,

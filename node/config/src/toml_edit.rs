@@ -5,6 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_api::{ApiError, ApiResult};
 use serde_json::Value;
 use toml_edit::{Document, DocumentMut, Item};
 
@@ -15,18 +16,17 @@ use super::{
     sources::Sources,
     toml_file,
 };
-use crate::api::{ApiError, ApiResult};
 
 /// A change to the setting with a key of the form `section.name`.
 #[derive(Debug, Clone)]
-pub(crate) enum Change {
+pub enum Change {
     /// The value is a scalar or a list of strings, which JSON and TOML write alike.
     Set(&'static str, Value),
     Unset(&'static str),
 }
 
 /// The text of the file before and after some changes.
-pub(crate) struct TomlEdit {
+pub struct TomlEdit {
     path: PathBuf,
     /// `None` if there was no file.
     old: Option<String>,

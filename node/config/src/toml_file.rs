@@ -6,22 +6,22 @@ use std::{
 };
 
 use clap::ArgMatches;
+use folklore_api::{ApiError, ApiResult};
 
 use super::{
     layer::{self, Layer},
     private_files,
 };
-use crate::api::{ApiError, ApiResult};
 
-pub(crate) const FILE: &str = "folklore.toml";
+pub const FILE: &str = "folklore.toml";
 
 /// Checks the TOML file alone, for a caller that does not know the daemon's flags and variables.
-pub(crate) fn check_file(dir: &Path) -> ApiResult<()> {
+pub fn check_file(dir: &Path) -> ApiResult<()> {
     read(dir, named_by_variable()).map(drop)
 }
 
 /// Appends a section to the TOML file, and returns the file's path. The user's own settings are never changed.
-pub(crate) fn add_section(dir: &Path, section: &str, settings: &str) -> ApiResult<PathBuf> {
+pub fn add_section(dir: &Path, section: &str, settings: &str) -> ApiResult<PathBuf> {
     let path = path(dir);
     let failed = |error: &dyn fmt::Display| ApiError::failed(format!("cannot change {}: {error}", path.display()));
     let old = private_files::optional(layer::read_text(&path)).map_err(|error| failed(&error))?.unwrap_or_default();
@@ -34,11 +34,11 @@ pub(crate) fn add_section(dir: &Path, section: &str, settings: &str) -> ApiResul
 }
 
 /// The file that a daemon without `--config` reads.
-pub(super) fn path(dir: &Path) -> PathBuf {
+pub(crate) fn path(dir: &Path) -> PathBuf {
     named_by_variable().unwrap_or_else(|| dir.join(FILE))
 }
 
-pub(super) fn write(path: &Path, text: &str) -> ApiResult<()> {
+pub(crate) fn write(path: &Path, text: &str) -> ApiResult<()> {
     // A link to the user's dotfiles stays a link.
     let target = folklore_os::dirs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
     // The replacement would succeed, because it only needs the folder.
@@ -50,11 +50,11 @@ pub(super) fn write(path: &Path, text: &str) -> ApiResult<()> {
 }
 
 /// The file that `--config` or its variable names in place of the home's.
-pub(crate) fn named(flags: &ArgMatches) -> Option<PathBuf> {
+pub fn named(flags: &ArgMatches) -> Option<PathBuf> {
     flags.try_get_one::<PathBuf>("config").ok().flatten().cloned().or_else(named_by_variable)
 }
 
-pub(super) fn read(dir: &Path, named: Option<PathBuf>) -> ApiResult<Layer> {
+pub(crate) fn read(dir: &Path, named: Option<PathBuf>) -> ApiResult<Layer> {
     let path = named.clone().unwrap_or_else(|| dir.join(FILE));
     match layer::read_text(&path) {
         Ok(text) => layer::from_toml(&path, &text),

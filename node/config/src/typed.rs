@@ -8,6 +8,8 @@ use std::{
 };
 
 use clap::ArgMatches;
+use folklore_api::{ApiError, ApiResult};
+use folklore_embedding::{EmbedderError, EmbedderSettings, reranker};
 
 use super::{
     induction::{InductionError, InductionSettings},
@@ -20,12 +22,8 @@ use super::{
     sources::{ShownSetting, Sources},
     toml_file,
 };
-use crate::{
-    api::{ApiError, ApiResult},
-    embedding::{EmbedderError, EmbedderSettings, reranker},
-};
 
-pub(crate) struct Config {
+pub struct Config {
     pub bank: BankSettings,
     pub gateway: GatewaySettings,
     pub log: LogSettings,
@@ -77,7 +75,7 @@ impl Config {
     }
 
     /// Reads the `folklore.toml` in `dir` alone, without flags and variables.
-    pub fn from_file(dir: &Path) -> ApiResult<Self> {
+    pub(crate) fn from_file(dir: &Path) -> ApiResult<Self> {
         Self::parse(Sources::new(dir, toml_file::read(dir, None)?))
     }
 
@@ -109,7 +107,7 @@ impl Config {
         })
     }
 
-    /// The settings in the form that [`crate::cli::Launch`] takes.
+    /// The settings in the form that `Launch` takes.
     pub fn up_options(&self) -> UpOptions {
         let options = UpOptions {
             embedder: self.embedder.clone().into_service(),
@@ -125,7 +123,7 @@ impl Config {
         self.induction.options.provider.is_some() || self.has_other_embedder()
     }
 
-    pub(super) fn has_other_embedder(&self) -> bool {
+    pub(crate) fn has_other_embedder(&self) -> bool {
         self.embedder != EmbedderSettings::default()
     }
 

@@ -2,15 +2,11 @@
 
 use std::{sync::Arc, time::Duration};
 
+use folklore_config::{Home, HomeLock};
+use folklore_pacing::{Pacer, timing};
 use folklore_store::storage::bank::Store;
 use tokio::task::spawn_blocking;
 use tokio_util::sync::CancellationToken;
-
-use crate::{
-    activity::Pacer,
-    config::home::{Home, HomeLock},
-    timing,
-};
 
 /// About 30 MB of database.
 const LARGE_LESSONS: usize = 20_000;
@@ -18,7 +14,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The store grows only with activity.
 const MAX_SLEEP: Duration = Duration::from_secs(3600);
 
-pub(super) async fn enable_once_large(home: Home, lock: Arc<HomeLock>, store: Store, stop: CancellationToken) {
+pub(crate) async fn enable_once_large(home: Home, lock: Arc<HomeLock>, store: Store, stop: CancellationToken) {
     let mut pacer = Pacer::new(CHECK_INTERVAL);
     loop {
         let (home, lock, store) = (home.clone(), lock.clone(), store.clone());

@@ -1,13 +1,14 @@
 //! The errors of a daemon's start and stop.
 
+use folklore_api::ApiError;
+use folklore_config::HomeError;
+use folklore_listener::BindError;
 use folklore_net::{KeyFileError, StartError};
 use folklore_store::storage::error::{OpenError, ReadError, WriteError};
 
-use crate::{api::ApiError, config::home::HomeError, interfaces::http::bind::BindError};
-
 /// Why a daemon cannot run. Acknowledged writes are on disk.
 #[derive(Debug, thiserror::Error)]
-pub enum DaemonError {
+pub(crate) enum DaemonError {
     /// The home is unusable.
     #[error(transparent)]
     Home(#[from] HomeError),
@@ -62,12 +63,12 @@ impl From<DaemonError> for ApiError {
     }
 }
 
-pub(super) fn system(error: impl ToString) -> DaemonError {
+pub(crate) fn system(error: impl ToString) -> DaemonError {
     DaemonError::System(error.to_string())
 }
 
 /// Runs `work` on a blocking thread. If it panics, the error names `action`.
-pub(super) async fn blocking<T: Send + 'static>(
+pub(crate) async fn blocking<T: Send + 'static>(
     action: &str,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, DaemonError> {

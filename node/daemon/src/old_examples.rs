@@ -2,13 +2,10 @@
 
 use std::time::{Duration, Instant};
 
+use folklore_ingest::{Ingest, OldExamples};
+use folklore_pacing::Pacer;
 use tokio::{task::spawn_blocking, time::sleep};
 use tokio_util::sync::CancellationToken;
-
-use crate::{
-    activity::Pacer,
-    learning::ingest::{Ingest, OldExamples},
-};
 
 const ROUND_INTERVAL: Duration = Duration::from_secs(1);
 const IDLE_INTERVAL: Duration = Duration::from_secs(600);
@@ -16,7 +13,7 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(600);
 const PAUSE_FACTOR: u32 = 20;
 
 /// Ends at once if no bank has such examples.
-pub(super) async fn watch(ingest: Ingest, stop: CancellationToken) {
+pub(crate) async fn watch(ingest: Ingest, stop: CancellationToken) {
     let find = {
         let ingest = ingest.clone();
         let stop = stop.clone();

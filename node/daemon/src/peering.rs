@@ -2,19 +2,14 @@
 
 use std::{net::Ipv4Addr, time::Duration};
 
+use folklore_config::{Home, SWARM_KEY, UpOptions};
 use folklore_net::{Address, Network, NetworkConfig, NetworkEvent, NetworkHandle, Scope, read_psk};
 use folklore_protocol::Keypair;
+use folklore_stats::Metrics;
 use folklore_store::storage::bank::Store;
 use tokio::sync::mpsc;
 
 use super::error::{DaemonError, blocking, system};
-use crate::{
-    config::{
-        home::{Home, SWARM_KEY},
-        settings::UpOptions,
-    },
-    stats::metrics::Metrics,
-};
 
 /// The store setting with the default listen port, which peers remember.
 const PORT: &str = "listen-port";
@@ -28,7 +23,7 @@ const ANY_PORT: u16 = 0;
 const LISTEN_WAIT: Duration = Duration::from_secs(5);
 
 /// Returns once the network listens.
-pub(super) async fn start(
+pub(crate) async fn start(
     home: &Home,
     options: &UpOptions,
     key: &Keypair,

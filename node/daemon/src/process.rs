@@ -1,21 +1,24 @@
 //! The daemon's lifecycle: opens the home, starts the store, engine, network and HTTP API, and shuts them down in
 //! order.
 
-mod compression;
-mod error;
-mod old_examples;
-mod peering;
-mod profile;
-mod provision;
-mod results;
-#[cfg(test)]
-mod tests;
-
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
+use folklore_api::{ApiResult, UpReady};
+use folklore_api_handlers::{Grades, Memory, MemoryParts, Opening, Retention, repeat_erasures};
+use folklore_api_server::{Authority, HttpServer, Token, Tokens};
+use folklore_banks::{Identity, ThreadStore, engine};
+use folklore_config::{DaemonNotice, Home, HomeLock, InductionOptions, InductionSettings, UpOptions};
+use folklore_embedding::{EmbedderBackend, EmbedderSettings, Embedding};
+use folklore_event_handlers::{Conversations, LearningServices};
+use folklore_ingest::{Uploads, maintain_pools, upload};
+use folklore_listener::{RemoteListener, bind};
+use folklore_model_jobs::Induction;
 use folklore_net::NetworkHandle;
 use folklore_os::private;
+use folklore_pacing::{Pacer, activity};
 use folklore_protocol::{AuthorId, Keypair, config::Config};
+use folklore_safety_checks::Screening;
+use folklore_stats::Metrics;
 use folklore_store::{
     catalogue::Catalogue,
     storage::{
@@ -23,41 +26,16 @@ use folklore_store::{
         jobs::Jobs,
     },
 };
+use folklore_writer::MistakeJoins;
 use tokio::{
     sync::oneshot,
     task::{JoinHandle, spawn, spawn_blocking},
 };
 use tokio_util::sync::CancellationToken;
 
-pub use self::error::DaemonError;
-use self::error::{blocking, system};
-pub(crate) use self::provision::Provision;
 use crate::{
-    activity::{self, Pacer},
-    api::{ApiResult, UpReady},
-    banks::{engine, threads::ThreadStore},
-    config::{
-        home::{DaemonNotice, Home, HomeLock},
-        induction::{InductionOptions, InductionSettings},
-        settings::UpOptions,
-    },
-    conversations::{Conversations, LearningServices},
-    embedding::{EmbedderBackend, EmbedderSettings, Embedding},
-    interfaces::{
-        access::{Authority, Tokens},
-        http::{self, RemoteListener, Token, bind::bind},
-    },
-    learning::{
-        ingest::{
-            maintain_pools,
-            upload::{self, Uploads},
-        },
-        mistake_joins::MistakeJoins,
-        screening::Screening,
-        worker::Induction,
-    },
-    memory::{self, Grades, Memory, Opening, retention::Retention},
-    stats::metrics::Metrics,
+    error::{DaemonError, blocking, system},
+    provision::Provision,
 };
 
 /// Directory of the lessons used from query-only banks, in the home.
@@ -83,7 +61,7 @@ pub async fn run(
     crate::migrations::at_start(&home, &lock)?;
     let provision = Provision::read(&home)?;
     let remote = RemoteListener::bind(&home.config().serve).await?;
-    crate::sharing::rotation::finish(&home, &lock)?;
+    folklore_sharing::rotation::finish(&home, &lock)?;
     let (daemon, notice) = Daemon::start(home, lock, options, remote, provision).await?;
     // The daemon runs even if the caller has stopped waiting.
     let _ = ready.send(notice);
@@ -92,8 +70,8 @@ pub async fn run(
 }
 
 /// What a daemon starts with: the home's identity and configuration, under the caller's options.
-struct Plan {
-    own_bank: BankInfo,
+pub(crate) struct Plan {
+    pub(crate) own_bank: BankInfo,
     key: Keypair,
     options: UpOptions,
     embedder: Option<SecondEmbedder>,
@@ -104,7 +82,7 @@ struct Plan {
 type SecondEmbedder = (EmbedderSettings, EmbedderBackend, u32);
 
 impl Plan {
-    fn new(home: &Home, options: UpOptions) -> Result<Self, DaemonError> {
+    pub(crate) fn new(home: &Home, options: UpOptions) -> Result<Self, DaemonError> {
         // The manifest comes first: in a newer layout the other files may have another format.
         let (own_bank, key, config) = (home.bank()?, home.keypair()?, home.config());
         let options = config.network.clone().under(options, home.dir());
@@ -125,8 +103,8 @@ impl Plan {
 }
 
 /// The store, network and engine of a daemon.
-struct Node {
-    memory: Memory,
+pub(crate) struct Node {
+    pub(crate) memory: Memory,
     lock: Arc<HomeLock>,
     network: NetworkHandle,
     store: BankWatch,
@@ -136,7 +114,7 @@ struct Node {
 }
 
 impl Node {
-    async fn open(home: &Home, lock: HomeLock, plan: Plan, http: SocketAddr) -> Result<Self, DaemonError> {
+    pub(crate) async fn open(home: &Home, lock: HomeLock, plan: Plan, http: SocketAddr) -> Result<Self, DaemonError> {
         let Plan { own_bank, key, options, embedder, induction } = plan;
         let (seed, me, lock) = (random::<32>()?, key.author(), Arc::new(lock));
         home.check_log_lengths()?;
@@ -150,12 +128,12 @@ impl Node {
         metrics.usage.load(home);
         let induction = Induction::new(induction.options, jobs, store.clone()).with_tuning(induction.tuning);
         let induction = Arc::new(induction.with_usage(metrics.usage.clone()));
-        let peering = peering::start(home, &options, &key, &store, &metrics).await?;
+        let peering = crate::peering::start(home, &options, &key, &store, &metrics).await?;
         let (network, watch, catalogue) = (peering.handle.clone(), store.watch(), Arc::new(catalogue));
         let embedding = embedder.map(|embedder| Arc::new(start_embedding(embedder, home, &lock, &store, &catalogue)));
-        let identity = engine::Identity {
+        let identity = Identity {
             key: key.clone(),
-            profile: profile::of(&home.config()),
+            profile: crate::profile::of(&home.config()),
             members_dir: home.dir().join("members"),
             threads: ThreadStore::open(home.dir(), me),
         };
@@ -172,7 +150,7 @@ impl Node {
             shows_work: options.fetch_near,
         };
         let engine = engine::start(parts, Some(identity));
-        let memory = Memory::new(memory::MemoryParts {
+        let memory = Memory::new(MemoryParts {
             home: home.clone(),
             lock: lock.clone(),
             key,
@@ -229,8 +207,11 @@ impl Node {
             (spawn(memory.mailboxes().clone().maintain(stop.clone())), "syncing with git remotes failed"),
             (spawn(memory.services().governance.clone().renew_guest_quotas(stop.clone())), "renewing quotas failed"),
             (spawn(memory.services().joining.clone().watch_shards(stop.clone())), "checking shards failed"),
-            (spawn(results::recover(memory.ingest().clone(), stop.clone())), "recovering results failed"),
-            (spawn(old_examples::watch(memory.ingest().clone(), stop.clone())), "checking older examples failed"),
+            (spawn(crate::results::recover(memory.ingest().clone(), stop.clone())), "recovering results failed"),
+            (
+                spawn(crate::old_examples::watch(memory.ingest().clone(), stop.clone())),
+                "checking older examples failed",
+            ),
             (
                 spawn(memory.ingest().library().scripts.clone().maintain(stop.clone())),
                 "ending abandoned scripts failed",
@@ -255,7 +236,7 @@ impl Node {
                 "catalogue maintenance stopped unexpectedly",
             ),
             (
-                spawn(compression::enable_once_large(
+                spawn(crate::compression::enable_once_large(
                     memory.home().clone(),
                     self.lock.clone(),
                     memory.ingest().store().clone(),
@@ -267,7 +248,7 @@ impl Node {
     }
 
     /// Leaves the network and closes the store. The home stays locked until this returns.
-    async fn close(self) {
+    pub(crate) async fn close(self) {
         let Self { memory, lock: _lock, network, store, catalogue, embedding, induction } = self;
         if let Some(embedding) = &embedding {
             embedding.stop().await;
@@ -334,14 +315,14 @@ impl Daemon {
         let tokens = tokens.map_err(system)?;
         let conversations = open_conversations(&home, &node.memory)?;
         let (memory, restored) = (node.memory.clone(), conversations.clone());
-        let repeat = move || memory::erasure::repeat_erasures(memory.services(), &restored);
+        let repeat = move || repeat_erasures(memory.services(), &restored);
         blocking("repeat the erasures since the backup", repeat).await?.map_err(system)?;
         let (token, pid, stop) = (Token::generate().map_err(system)?, std::process::id(), CancellationToken::new());
         let notice = DaemonNotice { pid, http, token: token.reveal().to_owned() };
         let tasks = node.spawn_tasks(&conversations, &stop);
         let authority = Authority::new(node.memory.clone(), conversations, tokens, uploads);
-        let extra = crate::interfaces::mcp::router();
-        let server = spawn(http::HttpServer { local, remote, token, authority, extra }.run(stop.clone()));
+        let extra = folklore_api_server::router();
+        let server = spawn(HttpServer { local, remote, token, authority, extra }.run(stop.clone()));
         home.write_daemon(&node.lock, &notice)?;
         // Hooks that found no daemon a moment ago may still be spooling their events.
         activity::note();
@@ -361,7 +342,7 @@ impl Daemon {
         for (task, warning) in self.tasks {
             task.await.unwrap_or_else(|error| tracing::warn!(%error, "{warning}"));
         }
-        results::hand_over(&self.node.memory).await;
+        crate::results::hand_over(&self.node.memory).await;
         self.node.close().await;
         Ok(removed?)
     }
@@ -425,7 +406,7 @@ async fn open_store(home: &Home, own: BankInfo, me: AuthorId) -> Result<(Store, 
         }
         catalogue.open_cache(&cache_dir);
         if let Some(restored) = &opened.report.restored {
-            results::note_restore(&home_dir, &catalogue, &me, restored.next_seq);
+            crate::results::note_restore(&home_dir, &catalogue, &me, restored.next_seq);
         }
         opened.store.keep_reserve();
         Ok((opened.store, catalogue, opened.report.lines()))

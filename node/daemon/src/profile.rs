@@ -2,11 +2,10 @@
 
 use std::{env, fs, process::Command};
 
+use folklore_config::{Config, environment::is_from_session};
 use folklore_protocol::{Availability, Profile};
 
-use crate::config::{Config, environment::is_from_session};
-
-pub(super) fn of(config: &Config) -> Profile {
+pub(crate) fn of(config: &Config) -> Profile {
     let availability = availability(config);
     let name = match &config.node.name {
         Some(name) => name.clone(),

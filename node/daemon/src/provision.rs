@@ -2,19 +2,17 @@
 
 use std::{collections::BTreeSet, io, path::Path};
 
-use crate::{
-    api::{ApiResult, JoinRequest, Tickets, TimeMs, TokenInfo},
-    config::{Config, TokenFile, home::Home, read_text, settings::TokenSettings},
-    interfaces::access::Tokens,
-    memory::Memory,
-};
+use folklore_api::{ApiResult, JoinRequest, Tickets, TimeMs, TokenInfo};
+use folklore_api_handlers::Memory;
+use folklore_api_server::Tokens;
+use folklore_config::{Config, Home, TokenFile, TokenSettings, read_text};
 
 /// Hashes of the tickets that were applied. Each applies once, so a restart undoes no `bank leave` or `peers drop`.
 const APPLIED: &str = "applied-tickets.json";
 const TICKET: &str = "bank.ticket";
 const TICKET_FILE: &str = "bank.ticket_file";
 
-pub(crate) struct Provision {
+pub struct Provision {
     /// With the key that supplied it.
     ticket: Option<(&'static str, Tickets)>,
     applied: BTreeSet<String>,
@@ -45,7 +43,7 @@ impl Provision {
     }
 
     /// Also rejoins the banks of saved tickets. Needs no peer to be reachable. Blocks.
-    pub(super) fn apply(mut self, memory: &Memory, tokens: &Tokens) -> ApiResult<()> {
+    pub(crate) fn apply(mut self, memory: &Memory, tokens: &Tokens) -> ApiResult<()> {
         for ticket in memory.home().tickets()? {
             if let Err(error) = memory.join_ticket(&ticket) {
                 // The other banks are still served, and the next start tries again.

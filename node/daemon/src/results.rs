@@ -2,15 +2,16 @@
 
 use std::{path::Path, time::Duration};
 
+use folklore_api::SyncRequest;
+use folklore_api_handlers::Memory;
+use folklore_ingest::Ingest;
+use folklore_pacing::Pacer;
 use folklore_protocol::AuthorId;
+use folklore_stats::RunLedger;
 use folklore_store::catalogue::Catalogue;
 use futures::future::join_all;
 use tokio::task::spawn_blocking;
 use tokio_util::sync::CancellationToken;
-
-use crate::{
-    activity::Pacer, api::SyncRequest, learning::ingest::Ingest, memory::Memory, stats::run_ledger::RunLedger,
-};
 
 const ROUND_INTERVAL: Duration = Duration::from_secs(1);
 const IDLE_INTERVAL: Duration = Duration::from_secs(600);
@@ -18,7 +19,7 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(600);
 const HANDOVER_MS: u64 = 3_000;
 
 /// Tells the ledger that the store is a copy, whose records continue at `next_seq`. Call it before any sync.
-pub(super) fn note_restore(home: &Path, catalogue: &Catalogue, me: &AuthorId, next_seq: u64) {
+pub(crate) fn note_restore(home: &Path, catalogue: &Catalogue, me: &AuthorId, next_seq: u64) {
     let ledger = RunLedger::open(home);
     for bank in catalogue.banks() {
         let last_seq = catalogue.authors(&bank.id).get(me).map_or(0, |usage| usage.highest_seq);
@@ -29,7 +30,7 @@ pub(super) fn note_restore(home: &Path, catalogue: &Catalogue, me: &AuthorId, ne
 }
 
 /// Recovers the results of a restored node whenever it has more of its own records. Returns at once on any other node.
-pub(super) async fn recover(ingest: Ingest, stop: CancellationToken) {
+pub(crate) async fn recover(ingest: Ingest, stop: CancellationToken) {
     let mut banks = ingest.store().banks();
     banks.retain(|bank| ingest.library().ledger.lost_seqs(&bank.id).is_some());
     if banks.is_empty() {
@@ -52,7 +53,7 @@ pub(super) async fn recover(ingest: Ingest, stop: CancellationToken) {
 }
 
 /// Publishes the results that wait for their batch, and brings them to the connected peers.
-pub(super) async fn hand_over(memory: &Memory) {
+pub(crate) async fn hand_over(memory: &Memory) {
     let ingest = memory.ingest().clone();
     if !spawn_blocking(move || publish(&ingest)).await.unwrap_or(false) {
         return;

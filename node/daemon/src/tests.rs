@@ -2,15 +2,13 @@
 
 use std::{collections::BTreeSet, net::Ipv4Addr, panic::resume_unwind, path::Path};
 
+use folklore_config::{Home, UpOptions};
+use folklore_ingest::{Replaced, Stated, Teacher, rewording};
 use folklore_protocol::{BankId, Evidence, LessonId, rulebook::VersionEnd};
 use folklore_store::lesson_class::LessonMark;
 use tokio::task::{JoinError, spawn_blocking};
 
-use super::{Node, Plan};
-use crate::{
-    config::{home::Home, settings::UpOptions},
-    learning::teaching::{Replaced, Stated, Teacher, rewording},
-};
+use crate::process::{Node, Plan};
 
 const DIESEL: &str = "Book an invoice for diesel to Vehicle running costs.";
 const FUEL: &str = "Book an invoice for diesel or petrol to Fuel.";

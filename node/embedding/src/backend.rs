@@ -22,7 +22,7 @@ const QUERY_REST: Duration = Duration::from_secs(10);
 /// Texts per call to a local model. Shutdown waits for the current call.
 const LOCAL_BATCH: usize = 16;
 
-pub(crate) enum EmbedderBackend {
+pub enum EmbedderBackend {
     Service(Arc<RemoteEmbedder>),
     /// The model is set by [`EmbedderBackend::open`].
     Local(LocalOptions, OnceLock<Arc<dyn Embedder>>),
@@ -42,7 +42,7 @@ impl From<LocalOptions> for EmbedderBackend {
 
 impl EmbedderBackend {
     /// Contacts the service or loads the model, and returns the embedder for queries.
-    pub(super) async fn open(&self) -> Result<Arc<dyn Embedder>, String> {
+    pub(crate) async fn open(&self) -> Result<Arc<dyn Embedder>, String> {
         match self {
             Self::Service(service) => {
                 self.probe().await.map_err(|error| error.to_string())?;
@@ -58,12 +58,12 @@ impl EmbedderBackend {
     }
 
     /// Embeds a harmless text, to tell a failing backend from a bad input.
-    pub(super) async fn probe(&self) -> Result<(), CallError> {
+    pub(crate) async fn probe(&self) -> Result<(), CallError> {
         self.embed(&["folklore"], Purpose::Document).await.map(drop)
     }
 
     /// Embeds in the background, with generous timeouts.
-    pub(super) async fn embed(&self, texts: &[&str], purpose: Purpose) -> Result<Vec<Vec<f32>>, CallError> {
+    pub(crate) async fn embed(&self, texts: &[&str], purpose: Purpose) -> Result<Vec<Vec<f32>>, CallError> {
         let failed = |reason: String| CallError::BadAnswer { url: self.describe(), reason };
         let model = match self {
             Self::Service(service) => return service.embed(texts, purpose, Patience::BACKGROUND).await,
@@ -82,7 +82,7 @@ impl EmbedderBackend {
     }
 
     /// Known once the backend is open.
-    pub(super) fn identity(&self) -> Option<EmbedderIdentity> {
+    pub(crate) fn identity(&self) -> Option<EmbedderIdentity> {
         match self {
             Self::Service(service) => service.identity(),
             Self::Local(_, loaded) => loaded.get().map(|model| model.identity().clone()),
@@ -90,7 +90,7 @@ impl EmbedderBackend {
     }
 
     /// Whether queries and documents are embedded differently.
-    pub(super) fn tells_apart(&self) -> bool {
+    pub(crate) fn tells_apart(&self) -> bool {
         match self {
             Self::Service(service) => service.tells_apart(),
             Self::Local(options, _) => options.query_prefix != options.document_prefix,
@@ -98,21 +98,21 @@ impl EmbedderBackend {
     }
 
     /// The wait that a service asked for.
-    pub(super) fn retry_delay(&self) -> Duration {
+    pub(crate) fn retry_delay(&self) -> Duration {
         match self {
             Self::Service(service) => service.retry_delay(),
             Self::Local(..) => Duration::ZERO,
         }
     }
 
-    pub(super) fn batch(&self) -> usize {
+    pub(crate) fn batch(&self) -> usize {
         match self {
             Self::Service(service) => service.batch(),
             Self::Local(..) => LOCAL_BATCH,
         }
     }
 
-    pub(super) fn describe(&self) -> String {
+    pub(crate) fn describe(&self) -> String {
         match self {
             Self::Service(service) => service.describe(),
             Self::Local(options, _) => format!("local {}", options.model()),

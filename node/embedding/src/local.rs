@@ -10,7 +10,7 @@ use std::{
 use folklore_store::search::embed::Embedder;
 use serde::{Deserialize, Serialize};
 
-pub(super) use self::model::load_pinned;
+pub(crate) use self::model::load_pinned;
 
 const DEFAULT_MODEL: &str = "all-MiniLM-L6-v2";
 const NOT_BUILT: &str = "this build has no local embedder: reinstall with 'cargo install --features local-embedder', \
@@ -31,16 +31,16 @@ pub fn open(name_or_folder: Option<&str>, show_progress: bool) -> Result<Arc<dyn
 /// The `embedder` section with `provider = "local"`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct LocalOptions {
+pub struct LocalOptions {
     /// A Hugging Face repository, or a folder if it is an absolute path.
-    pub model: Option<String>,
-    pub query_prefix: String,
-    pub document_prefix: String,
+    pub(crate) model: Option<String>,
+    pub(crate) query_prefix: String,
+    pub(crate) document_prefix: String,
 }
 
 impl LocalOptions {
     /// Makes the model an absolute path if it names a folder under `base`.
-    pub fn relative_to(mut self, base: &Path) -> Self {
+    pub(crate) fn relative_to(mut self, base: &Path) -> Self {
         if let Some(model) = &mut self.model
             && let Ok(folder) = std::path::absolute(base.join(&*model))
             && (model.starts_with('.') || folder.is_dir())
@@ -50,16 +50,16 @@ impl LocalOptions {
         self
     }
 
-    pub fn model(&self) -> &str {
+    pub(crate) fn model(&self) -> &str {
         self.model.as_deref().unwrap_or(DEFAULT_MODEL)
     }
 
     /// The name in the embedder's identity. A model keeps its vectors when its folder moves.
-    pub fn name(&self) -> String {
+    pub(crate) fn name(&self) -> String {
         format!("local:{}", self.model().trim_end_matches('/').rsplit('/').next().unwrap_or_default())
     }
 
-    pub fn check_built() -> Result<(), String> {
+    pub(crate) fn check_built() -> Result<(), String> {
         if cfg!(feature = "local-embedder") { Ok(()) } else { Err(NOT_BUILT.into()) }
     }
 

@@ -8,13 +8,13 @@ use serde::{Deserialize, Serialize};
 
 /// Texts sent in an hour when the configuration does not say: a stranger who floods the bank costs no more than this.
 pub const DEFAULT_TEXTS_AN_HOUR: u32 = 50_000;
-pub(crate) const DEFAULT_REVISION: &str = "1";
+pub const DEFAULT_REVISION: &str = "1";
 /// Holds the key of the service that answered before the one configured, where that is at another address.
 const FORMER_KEY: &str = "FOLKLORE_FORMER_EMBEDDER_KEY";
 
 /// Why settings select no usable embedder.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum EmbedderError {
+pub enum EmbedderError {
     #[error(transparent)]
     Field(#[from] serde_path_to_error::Error<serde_json::Error>),
     #[error("it names no provider: local, openai or gemini")]
@@ -106,7 +106,7 @@ impl EmbedderOptions {
 
     /// The embedder that `before` names, if its vectors are not of the space that these name: the one to answer until
     /// that is filled. A key that may be meant for the new service is not sent to another address.
-    pub fn former(&self, before: Self, variable: impl Fn(&str) -> Option<String>) -> Option<RemoteEmbedder> {
+    pub(crate) fn former(&self, before: Self, variable: impl Fn(&str) -> Option<String>) -> Option<RemoteEmbedder> {
         let provider = before.provider?;
         let space =
             |of: &Self| (of.provider, of.model.clone(), of.revision.clone(), of.dim, of.document_prefix.clone());
@@ -137,7 +137,7 @@ fn key_in(names: &[&str], variable: impl Fn(&str) -> Option<String>) -> Option<S
 }
 
 /// Texts that are embedded of a lesson: its task and its text.
-pub(super) const KEYS: usize = 2;
+pub(crate) const KEYS: usize = 2;
 
 #[cfg(test)]
 mod tests {

@@ -2,6 +2,8 @@
 
 use std::{sync::Arc, time::Duration};
 
+use folklore_api::{Check, RerankingInfo};
+use folklore_pacing::timing;
 use folklore_store::catalogue::Catalogue;
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
@@ -9,10 +11,6 @@ use tokio_util::sync::CancellationToken;
 use super::{
     hub::{self, HubError, PinnedFile, Snapshot},
     local,
-};
-use crate::{
-    api::{Check, RerankingInfo},
-    timing,
 };
 
 const MODEL: &str = "ibm-granite/granite-embedding-30m-english";
@@ -48,7 +46,7 @@ enum State {
 
 /// What the user has chosen.
 #[derive(Clone, Copy)]
-pub(crate) struct Choice {
+pub struct Choice {
     /// `recall.rerank`.
     pub setting: Option<bool>,
     /// The home's default for that setting.
@@ -69,7 +67,7 @@ impl State {
     }
 }
 
-pub(crate) struct Reranker {
+pub struct Reranker {
     state: Mutex<State>,
     max_lessons: usize,
 }
@@ -129,7 +127,7 @@ impl Reranker {
 }
 
 /// `None` while no model re-ranks.
-pub(crate) fn progress(catalogue: &Catalogue) -> Option<RerankingInfo> {
+pub fn progress(catalogue: &Catalogue) -> Option<RerankingInfo> {
     let progress = catalogue.rerank_progress()?;
     Some(RerankingInfo {
         embedded: progress.embedded as u64,
@@ -141,7 +139,7 @@ pub(crate) fn progress(catalogue: &Catalogue) -> Option<RerankingInfo> {
 }
 
 /// What to tell a user whose daemon is about to download the model.
-pub(crate) fn download_notice(choice: Choice) -> Option<String> {
+pub fn download_notice(choice: Choice) -> Option<String> {
     if State::initial(choice) != State::Preparing || hub::is_offline() {
         return None;
     }

@@ -9,14 +9,6 @@
 //! The work queue is implicit: it is the set of lessons with no vector in the [catalogue](folklore_store::catalogue).
 //! It therefore survives a crash and cannot diverge from the store.
 
-mod backend;
-mod hub;
-pub mod local;
-mod options;
-pub(crate) mod reranker;
-mod settings;
-mod texts;
-
 use std::{
     collections::BTreeMap,
     sync::Arc,
@@ -24,6 +16,7 @@ use std::{
 };
 
 use folklore_models::{call::CallError, embed::Purpose};
+use folklore_pacing::{Pacer, activity};
 use folklore_protocol::LessonId;
 use folklore_store::{
     catalogue::{Catalogue, Unembedded},
@@ -35,14 +28,7 @@ use folklore_store::{
 };
 use parking_lot::Mutex;
 
-pub use self::options::{DEFAULT_TEXTS_AN_HOUR, EmbedderOptions};
-pub(crate) use self::{
-    backend::EmbedderBackend,
-    options::{DEFAULT_REVISION, EmbedderError},
-    settings::EmbedderSettings,
-};
-use self::{options::KEYS, texts::Texts};
-use crate::activity::{self, Pacer};
+use crate::{backend::EmbedderBackend, options::KEYS, texts::Texts};
 
 /// How often it is looked whether new lessons wait.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -123,7 +109,7 @@ struct State {
 impl Embedding {
     /// Starts embedding the catalogue's lessons. `former` serves queries until `backend` takes over, which `remember`
     /// then records for the next start. Must be called in a runtime.
-    pub(crate) fn start(
+    pub fn start(
         backend: EmbedderBackend,
         former: Option<EmbedderBackend>,
         texts_an_hour: u32,
@@ -392,6 +378,7 @@ mod tests {
     };
 
     use super::*;
+    use crate::EmbedderOptions;
     use folklore_models::Provider;
 
     /// Keeps what is logged.

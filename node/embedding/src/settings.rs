@@ -15,7 +15,7 @@ use super::{
 const LOCAL: &str = "local";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum EmbedderSettings {
+pub enum EmbedderSettings {
     /// Options without a provider select the built-in embedder.
     Service(EmbedderOptions),
     Local(LocalOptions),

@@ -2,14 +2,13 @@
 //!
 //! Usage is persisted so that restarts do not reset it. Quota is reserved ahead of use to avoid an fsync per batch.
 
+use folklore_api::TimeMs;
 use folklore_models::hour::Hour;
 use folklore_protocol::canonical;
 use folklore_store::storage::bank::Store;
 
-use crate::api::TimeMs;
-
 /// The limit of a local model, whose texts are not counted.
-pub(super) const UNLIMITED: u32 = u32::MAX;
+pub(crate) const UNLIMITED: u32 = u32::MAX;
 /// The store's setting that keeps when the hour began and how many texts are accounted for.
 const SETTING: &str = "embedded-texts";
 /// Room for the two numbers.
@@ -18,7 +17,7 @@ const MAX_KEPT_BYTES: usize = 32;
 const AHEAD_ONE_IN: u32 = 50;
 
 /// The texts of the hour under way.
-pub(super) struct Texts {
+pub(crate) struct Texts {
     store: Store,
     /// Texts that an hour has.
     most: u32,

@@ -6,10 +6,10 @@
 
 use std::path::PathBuf;
 
+use folklore_events::NameHash;
+use folklore_stats::LineLog;
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
-
-use crate::{conversations::run_names::NameHash, stats::line_log::LineLog};
 
 /// At least this many of the latest aliases are kept.
 const KEPT: usize = 100_000;
@@ -18,7 +18,7 @@ const SLACK: usize = KEPT / 4;
 
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 #[serde(from = "Line", into = "Line")]
-pub(crate) struct Alias {
+pub struct Alias {
     pub name: NameHash,
     /// Another name of the same run.
     pub target: NameHash,
@@ -39,14 +39,14 @@ impl From<Alias> for Line {
     }
 }
 
-pub(crate) struct RunAliases {
+pub struct RunAliases {
     path: PathBuf,
     /// The file and its aliases, oldest first. They are read at the first use.
     loaded: Mutex<Option<(LineLog, Vec<Alias>)>>,
 }
 
 impl RunAliases {
-    pub fn new(path: PathBuf) -> Self {
+    pub(crate) fn new(path: PathBuf) -> Self {
         Self { path, loaded: Mutex::default() }
     }
 

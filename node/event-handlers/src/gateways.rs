@@ -4,8 +4,6 @@
 //! every gateway has reported again without its run. The list of gateways outlasts a restart, because their queues are
 //! longest then.
 
-mod wire;
-
 use std::{
     collections::{HashMap, HashSet, VecDeque},
     fs,
@@ -13,7 +11,12 @@ use std::{
     time::Duration,
 };
 
+use folklore_api::{ApiError, ApiResult, TimeMs};
+use folklore_config::private_files as files;
+use folklore_events::{GapCause, RunTag, gateways::POLL};
+use folklore_pacing::timing;
 use folklore_protocol::BankId;
+use folklore_store::integrity;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::{
@@ -21,13 +24,6 @@ use tokio::{
     time::{Instant, sleep, sleep_until, timeout, timeout_at},
 };
 use tokio_util::sync::CancellationToken;
-
-pub(crate) use self::wire::{GapCause, GatewayCall, GatewayReply, GatewayRequest, POLL, ROUTE, RunTag};
-use super::files;
-use crate::{
-    api::{ApiError, ApiResult, TimeMs},
-    integrity, timing,
-};
 
 const MAX_GATEWAYS: usize = 1024;
 const MAX_GAPS: usize = 4096;
@@ -48,7 +44,7 @@ const FORGET_AFTER_MS: u64 = 3_600_000;
 
 /// A gateway's process, and the only bank that it can reach. A token for one bank holds back no other bank's grades.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct GatewayId {
+pub struct GatewayId {
     pub bank: Option<BankId>,
     pub number: u64,
 }
@@ -88,7 +84,7 @@ struct State {
 
 /// What is known about a run's messages.
 #[derive(Default)]
-pub(crate) struct Arrival {
+pub struct Arrival {
     /// A gateway has not answered this round yet.
     is_unknown: bool,
     /// A gateway has said that it has some.
@@ -101,7 +97,7 @@ pub(crate) struct Arrival {
     pub unread: Option<(GapCause, u64)>,
 }
 
-pub(crate) struct Gateways {
+pub struct Gateways {
     path: PathBuf,
     state: Mutex<State>,
     /// Held while the list is written.
@@ -114,7 +110,7 @@ pub(crate) struct Gateways {
 }
 
 impl Gateways {
-    pub fn open(path: PathBuf) -> Self {
+    pub(crate) fn open(path: PathBuf) -> Self {
         let saved = fs::read(&path).ok().and_then(|bytes| integrity::decode::<State>(&path, &bytes).ok());
         let wait = if saved.is_some() { RECONNECT_WAIT } else { Duration::ZERO };
         let mut state = saved.unwrap_or_default();
@@ -158,7 +154,7 @@ impl Gateways {
     }
 
     /// Gives up and later forgets the missing gateways. Returns whether the list has changed.
-    pub fn expire(&self) -> bool {
+    pub(crate) fn expire(&self) -> bool {
         let now_ms = TimeMs::now().0;
         let mut state = self.state.lock();
         let mut is_changed = false;
@@ -199,7 +195,7 @@ impl Gateways {
         }
     }
 
-    pub fn save(&self) {
+    pub(crate) fn save(&self) {
         let _saving = self.saving.lock();
         let state = serde_json::json!(*self.state.lock());
         if let Err(error) = files::replace_json(&self.path, &state) {

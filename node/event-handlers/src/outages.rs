@@ -5,22 +5,19 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_api::{ApiResult, BankState, NetworkHealth};
+use folklore_formats::brief;
 use folklore_protocol::{BankId, config::DIAL_TIMEOUT_MS};
 use parking_lot::Mutex;
 
-use crate::{
-    api::{ApiResult, BankState, NetworkHealth},
-    privacy::sanitize::brief,
-};
-
-pub(super) const POLL_INTERVAL: Duration = Duration::from_secs(4);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_secs(4);
 /// Every bank is cut off for a moment after a start, until the first dial ends.
 const GRACE: Duration = Duration::from_millis(DIAL_TIMEOUT_MS);
 
 /// Computes the banks' health. Blocks.
-pub(super) type HealthSource = Box<dyn Fn() -> ApiResult<NetworkHealth> + Send + Sync>;
+pub type HealthSource = Box<dyn Fn() -> ApiResult<NetworkHealth> + Send + Sync>;
 
-pub(super) struct Outages {
+pub(crate) struct Outages {
     health: HealthSource,
     /// By bank id.
     current: Mutex<BTreeMap<String, Outage>>,

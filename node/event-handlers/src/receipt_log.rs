@@ -12,16 +12,13 @@ use std::{
     time::Duration,
 };
 
+use folklore_config::private_files::{self as files, FileError};
+use folklore_events::{FoundReceipt, Receipt};
 use folklore_os::file::FileExt;
 use folklore_protocol::LessonId;
+use folklore_store::integrity;
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
-
-use super::{FoundReceipt, Receipt};
-use crate::{
-    conversations::files::{self, FileError},
-    integrity,
-};
 
 const EXTENSION: &str = ".jsonl";
 /// The log's size limit is divided among this many segments.
@@ -31,7 +28,7 @@ const KEEP: Duration = Duration::from_secs(30 * 24 * 3600);
 /// A segment of this age is closed, so that new receipts do not keep its old ones from expiring.
 const CLOSE_AFTER: Duration = Duration::from_secs(24 * 3600);
 
-pub(in crate::conversations) struct ReceiptLog {
+pub(crate) struct ReceiptLog {
     dir: PathBuf,
     max_bytes: u64,
     /// Oldest first. They are read at the first use.
@@ -66,7 +63,7 @@ struct Span {
 
 /// A lesson that a text quotes.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-pub(in crate::conversations) struct Quotation {
+pub(crate) struct Quotation {
     pub lesson: LessonId,
     /// This node had it only in the cache of a query-only bank.
     pub was_cached: bool,
@@ -278,8 +275,9 @@ impl Segment {
 
 #[cfg(test)]
 mod tests {
+    use folklore_events::AddedText;
+
     use super::*;
-    use crate::conversations::receipts::AddedText;
 
     const BRIEFING: u64 = 7;
 

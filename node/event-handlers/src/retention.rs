@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
+use folklore_config::HookSettings;
 use folklore_store::run_log::FileInfo;
-
-use crate::config::settings::HookSettings;
 
 /// Every file counts at least one disk block, so the size limit also bounds the number of runs.
 const MIN_FILE_BYTES: u64 = 4096;
@@ -12,19 +11,19 @@ const MIN_FILE_BYTES: u64 = 4096;
 const OUTSIDE_SHARE: u64 = 4;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Expiry {
+pub(crate) enum Expiry {
     End,
     Delete,
 }
 
-pub(super) fn check_interval(settings: &HookSettings) -> Duration {
+pub(crate) fn check_interval(settings: &HookSettings) -> Duration {
     Duration::from_secs(settings.idle_seconds.min(60))
 }
 
 /// The ids of the runs that are due. Open runs have the first claim on space, then recent ones.
 ///
 /// The runs of other environments never take production's space. They get what it leaves, or a share of their own.
-pub(super) fn expired(
+pub(crate) fn expired(
     settings: &HookSettings,
     files: Vec<FileInfo>,
     is_outside: impl Fn(&str) -> bool,

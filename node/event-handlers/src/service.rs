@@ -7,17 +7,17 @@ mod end_report;
 mod ender;
 mod erased_copies;
 mod explain;
-pub(super) mod finish;
+pub(crate) mod finish;
 mod finished_runs;
 mod follow_up;
-pub(super) mod grading;
+pub(crate) mod grading;
 mod inject;
 mod invitation;
 mod learner;
-pub(super) mod listing;
+pub(crate) mod listing;
 mod notices;
-pub(super) mod preview;
-pub(super) mod receipts;
+pub(crate) mod preview;
+pub(crate) mod receipts;
 mod record;
 mod routing;
 mod telemetry;
@@ -30,8 +30,18 @@ use std::{
     sync::{Arc, atomic::AtomicBool},
 };
 
+use folklore_api::{ApiError, ApiResult, short_id};
+use folklore_banks::local_bank;
+use folklore_config::{Home, HomeError, HookSettings, private_files::HOOKS_DIR};
+use folklore_events::{DropCause, Event, EventKind, EventReply, GRADE_WITHOUT_RUN, Losses, Spool, Spooled};
+use folklore_ingest::{Ingest, Teacher};
+use folklore_privacy::RunKind;
 use folklore_protocol::{Lesson, LessonId, Outcome};
+use folklore_recall::{Approvals, redacted};
+use folklore_run_log::{Episodes, LiveRuns, LogEntry, RunFile, RunLog, Session, ToolCall};
+use folklore_sharing::Mailboxes;
 use folklore_store::run::one_line;
+use folklore_writer::LessonWriter;
 use parking_lot::Mutex;
 
 use self::{
@@ -50,41 +60,14 @@ use self::{
 };
 use super::{
     aliases::RunAliases,
-    ending::GRADE_WITHOUT_RUN,
-    event::{Event, EventKind, EventReply},
-    files::HOOKS_DIR,
     gateways::Gateways,
-    losses::{DropCause, Losses},
     outages::{HealthSource, Outages},
-    receipts::ReceiptLog,
-    spool::{Spool, Spooled},
     traces::WaitingTraces,
 };
-use crate::{
-    api::{ApiError, ApiResult, short_id},
-    banks::engine::local_bank,
-    config::{
-        home::{Home, HomeError},
-        settings::HookSettings,
-    },
-    learning::{
-        episodes::{Episodes, trial::ToolCall},
-        ingest::Ingest,
-        live_run::LiveRuns,
-        run_log::{
-            RunFile, RunLog,
-            session::{LogEntry, Session},
-        },
-        teaching::Teacher,
-        writer::LessonWriter,
-    },
-    privacy::run_policy::RunKind,
-    recall::{Approvals, redacted},
-    sharing::mailbox::Mailboxes,
-};
+use crate::receipt_log::ReceiptLog;
 
-pub(crate) const RECEIPTS_DIR: &str = "hooks/receipts";
-pub(crate) const TRACES_DIR: &str = "hooks/traces";
+pub const RECEIPTS_DIR: &str = "hooks/receipts";
+pub const TRACES_DIR: &str = "hooks/traces";
 
 /// Builds a part from clones of the named variables, and after a semicolon the state that only this part has.
 macro_rules! part {
@@ -94,7 +77,7 @@ macro_rules! part {
 }
 
 /// The service behind `/v1/hook`. It passes an event through its parts, none of which refers back to it.
-pub(crate) struct Conversations {
+pub struct Conversations {
     pub approvals: Approvals,
     pub settings: Arc<HookSettings>,
     pub aliases: Arc<RunAliases>,
@@ -123,7 +106,7 @@ pub(crate) struct Conversations {
 }
 
 /// The services that learn from conversations.
-pub(crate) struct LearningServices {
+pub struct LearningServices {
     pub ingest: Ingest,
     pub episodes: Episodes,
     pub teacher: Teacher,
@@ -132,7 +115,7 @@ pub(crate) struct LearningServices {
 }
 
 impl Conversations {
-    pub(crate) fn open(
+    pub fn open(
         home: &Home,
         learning: LearningServices,
         mailboxes: Arc<Mailboxes>,
@@ -209,7 +192,7 @@ impl Conversations {
     }
 
     /// Like [`Self::handle`], but refuses an outcome that no recorded conversation has taken.
-    pub(crate) fn handle_graded(&self, event: Event) -> ApiResult<EventReply> {
+    pub fn handle_graded(&self, event: Event) -> ApiResult<EventReply> {
         if event.outcome.is_none_or(|outcome| outcome == Outcome::Unknown) {
             return self.handle(event);
         }
@@ -349,7 +332,7 @@ impl Conversations {
     }
 
     /// Records the spooled events now. On a machine that `is_ending`, also learns from the turns that did not finish.
-    pub(crate) fn flush(&self, is_ending: bool) -> ApiResult<()> {
+    pub fn flush(&self, is_ending: bool) -> ApiResult<()> {
         self.recorder.replay(None)?;
         self.backlog.await_backlog();
         if is_ending {

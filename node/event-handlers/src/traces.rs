@@ -9,23 +9,15 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_config::private_files::{self as files, FileError};
+use folklore_events::{Event, EventKind, NameHash, Origin, digest};
 use folklore_formats::{otlp::Trace, usage::ModelCall};
+use folklore_pacing::timing;
+use folklore_run_log::MAX_TRACE_TURNS;
+use folklore_scope::environment;
+use folklore_store::integrity;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-
-use super::{
-    event::{Event, EventKind},
-    files::{self, FileError},
-};
-use crate::{
-    conversations::run_names::NameHash,
-    environment, integrity,
-    learning::run_log::{
-        origin::{Origin, digest},
-        session::MAX_TRACE_TURNS,
-    },
-    timing,
-};
 
 /// A trace is complete this long after its latest batch, if its root has come. An SDK sends a batch every 5 s, and
 /// retries it for 10 s.
@@ -39,7 +31,7 @@ const MIN_FILE_BYTES: u64 = 4096;
 const MAX_SET_ASIDE_BYTES: usize = 32 * 1024 * 1024;
 
 #[derive(Debug, thiserror::Error)]
-pub(super) enum StoreError {
+pub(crate) enum StoreError {
     #[error("a trace has more than {MAX_TRACE_TURNS} messages and calls, or {} MiB of them", MAX_TRACE_BYTES >> 20)]
     TooLarge,
     #[error("the traces that wait have reached hooks.max_bytes: try again later")]
@@ -50,7 +42,7 @@ pub(super) enum StoreError {
 
 /// The contents of a file.
 #[derive(Serialize, Deserialize)]
-pub(super) struct WaitingTrace {
+pub(crate) struct WaitingTrace {
     /// Its session is the hash of the trace's id.
     pub origin: Origin,
     pub trace: Trace,
@@ -114,7 +106,7 @@ impl Index {
     }
 }
 
-pub(super) struct WaitingTraces {
+pub(crate) struct WaitingTraces {
     dir: PathBuf,
     max_bytes: u64,
     /// Held while a file is changed, and taken before `index`.

@@ -3,18 +3,18 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{
+use crate::{
     Event, EventReply,
     placement::Placement,
     receipts::{FoundReceipt, Receipt, ReceiptScope},
 };
 
-pub(crate) const ROUTE: &str = "hook/batch";
+pub const ROUTE: &str = "hook/batch";
 
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "HookBatch")]
-pub(crate) struct EventBatch {
+pub struct EventBatch {
     pub scope: ReceiptScope,
     /// The events of one conversation, in their order.
     pub events: Vec<Event>,
@@ -28,7 +28,7 @@ pub(crate) struct EventBatch {
 
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "HookKeyedReceipt")]
-pub(crate) struct KeyedReceipt {
+pub struct KeyedReceipt {
     /// Each key leads to this receipt from now on.
     pub keys: Vec<u64>,
     pub receipt: Receipt,
@@ -37,7 +37,7 @@ pub(crate) struct KeyedReceipt {
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "type", rename_all = "kebab-case")]
 #[schemars(rename = "HookLookup")]
-pub(crate) enum Lookup {
+pub enum Lookup {
     Join(Box<RunToJoin>),
     Continue(Continuation),
 }
@@ -45,7 +45,7 @@ pub(crate) enum Lookup {
 /// A new conversation of a named run.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "HookJoining")]
-pub(crate) struct RunToJoin {
+pub struct RunToJoin {
     /// The number that names the gateway's process.
     pub gateway: u64,
     pub placement: Placement,
@@ -57,7 +57,7 @@ pub(crate) struct RunToJoin {
 /// that reply, and are recorded only if its receipt shows that nothing else is to be reported.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "HookContinuation")]
-pub(crate) struct Continuation {
+pub struct Continuation {
     /// The first key that has a receipt counts.
     pub keys: Vec<u64>,
     /// How many of `keys`, from the first on, belong to the latest reply.
@@ -73,7 +73,7 @@ pub(crate) struct Continuation {
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 #[schemars(rename = "HookBatchReply")]
-pub(crate) struct BatchReply {
+pub struct BatchReply {
     /// The receipt that a continuation's keys lead to.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub found: Option<FoundReceipt>,

@@ -1,20 +1,20 @@
 //! The request and response of `POST /v1/hook/end`.
 
+use folklore_api::{ApiResult, Grade};
 use folklore_protocol::Outcome;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::event::Event;
-use crate::api::{ApiResult, Grade};
+use crate::event::Event;
 
-pub(crate) const GRADE_WITHOUT_RUN: &str = "the grade was not stored, because its run was never recorded or has \
+pub const GRADE_WITHOUT_RUN: &str = "the grade was not stored, because its run was never recorded or has \
     expired: see 'folklore doctor' and hooks.keep_seconds";
 
 /// The end of a conversation. With an outcome or a judge, it is also stored as a finished run that no peer can fetch.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "HookEnding")]
-pub(crate) struct ConversationEnd {
+pub struct ConversationEnd {
     /// The conversation's `session-end` event, with its outcome if that is known.
     pub event: Event,
     /// The agent's last words.
@@ -44,7 +44,7 @@ impl ConversationEnd {
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "HookJudge")]
-pub(crate) struct JudgeModel {
+pub struct JudgeModel {
     pub provider: String,
     pub url: String,
     pub model: String,
@@ -52,7 +52,7 @@ pub(crate) struct JudgeModel {
 
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "HookEnded")]
-pub(crate) struct ConversationEnded {
+pub struct ConversationEnded {
     /// The id of the finished run, if one was stored.
     pub run: Option<String>,
     /// The number of model jobs queued for the correction: 0 if the conversation had it before.

@@ -6,162 +6,159 @@ use folklore_formats::{
     page::{Page, typed_passwords},
     task,
 };
+use folklore_privacy::{
+    PromptAndTools, TypedPassword, altered, mark_passwords, mask_pending_script, redact_name, redact_prompt,
+    redact_step, strip_injected, typed_by_script,
+};
 use folklore_protocol::Outcome;
+use folklore_scope::{Environment, Host, HostDigest, environment};
 use folklore_store::{
     example::without_thinking,
     phrases::without_escapes,
     run::{MAX_LINE_BYTES, MAX_STEP_TEXT_BYTES, clean, elide},
 };
+use folklore_workspace::{MAX_PATH_BYTES, touched};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    environment::{self, Environment},
-    learning::run_log::origin::Origin,
-    privacy::sanitize::{
-        PromptAndTools, TypedPassword, altered, mark_passwords, mask_pending_script, redact_name, redact_prompt,
-        redact_step, strip_injected, typed_by_script,
-    },
-    scope::{Host, HostDigest},
-    workspace::touched,
-};
+use crate::origin::Origin;
 
 /// The longest text that a client sends.
 const MAX_SENT_BYTES: usize = 1024 * 1024;
 /// The aliases and missing files that are kept of an event.
 const MAX_NAMES: usize = 32;
 /// The confirmed packages that are kept of an event or a conversation.
-pub(crate) const MAX_PACKAGES: usize = 256;
+pub const MAX_PACKAGES: usize = 256;
 /// The messages of the assistant that are kept of an event.
 const MAX_SAID: usize = 16;
 /// The longest request: two texts, each byte escaped in JSON, and the names, words and instructions.
-pub(crate) const MAX_EVENT_BYTES: usize = 15 * MAX_SENT_BYTES;
+pub const MAX_EVENT_BYTES: usize = 15 * MAX_SENT_BYTES;
 
 /// Something that happened in a conversation.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "HookEvent")]
-pub(crate) struct Event {
+pub struct Event {
     /// An event that is delivered again with the same id is recorded once.
-    pub(crate) id: String,
-    pub(crate) origin: Origin,
-    pub(crate) kind: EventKind,
+    pub id: String,
+    pub origin: Origin,
+    pub kind: EventKind,
     /// The subagent that the event belongs to. A subagent shares its parent's session, but not its context.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) subagent: Option<String>,
+    pub subagent: Option<String>,
     /// What the project lacks of a reply's `needs`. Repeating the event with it replaces that reply.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) missing: Vec<String>,
+    pub missing: Vec<String>,
     /// What the project uses of a reply's `packages`. Repeating the event with it replaces that reply.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) uses: Vec<String>,
+    pub uses: Vec<String>,
     /// Those of `uses` that the event's files do not import and its texts do not name. Their phrases bring no lesson.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) uninvolved: Vec<String>,
+    pub uninvolved: Vec<String>,
     /// The event was queued by the client, which does not wait for a reply. It is only recorded.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) replayed: bool,
+    pub replayed: bool,
     /// Asks only for the reply to an event that the daemon has failed to record, as on a full disk.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) advice_only: bool,
+    pub advice_only: bool,
     /// The client never meant to show a reply to this replayed event, so none was lost.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) unawaited: bool,
+    pub unawaited: bool,
     /// The step belongs to the history that a branch shares with its origin. It is recorded, but not counted again.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) inherited: bool,
+    pub inherited: bool,
     /// The reply comes before the sync and before learning. The reply to a later event that is not urgent acknowledges this one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) urgent: bool,
+    pub urgent: bool,
     /// Another prompt or result follows before the agent acts, so the reply has no examples.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) not_latest: bool,
+    pub not_latest: bool,
     /// The call came in the same reply of the model as the call before it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) parallel: bool,
+    pub parallel: bool,
     /// The call was not allowed by this approver, and its observation is the reason.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) rejected_by: Option<crate::api::Approver>,
+    pub rejected_by: Option<folklore_api::Approver>,
     /// The agent may not write now, as in plan mode, so the reply does not ask it to teach or rate.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) read_only: bool,
+    pub read_only: bool,
     /// The names of all the agent's tools, if it has no shell. Its briefing then has no lesson about another tool.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) tools: Vec<String>,
+    pub tools: Vec<String>,
     /// The tags of the notes that the client loads by itself. Their lessons are not injected.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) loaded: Vec<String>,
+    pub loaded: Vec<String>,
     /// How the conversation's task ended, if the caller knows. The latest one other than `unknown` counts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<crate::api::schema::Outcome>")]
-    pub(crate) outcome: Option<Outcome>,
+    #[schemars(with = "Option<folklore_api::Outcome>")]
+    pub outcome: Option<Outcome>,
     /// What the assistant has said since the previous event. It is recorded only for reflection or examples.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) said: Vec<String>,
+    pub said: Vec<String>,
     /// The text of the project's instruction files. It is recorded only if reflection is on.
     #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub(crate) instructions: String,
+    pub instructions: String,
     /// The system prompt and the tools of a gateway's conversation. Lessons keep their words. A site that works out
     /// rules stores the prompt's fixed text with each graded run, and sends it to its model. One that keeps playbooks
     /// does so for runs with tools, and adds their definitions. The rest is not recorded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) operator: Option<PromptAndTools>,
+    pub operator: Option<PromptAndTools>,
     /// The system prompt or the tools have changed since the conversation's last request. A site that keeps playbooks
     /// briefs the agent that has taken over.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) handoff: Option<Box<PromptAndTools>>,
+    pub handoff: Option<Box<PromptAndTools>>,
     /// A hash of the images, recordings and files that came with a prompt. It is recorded only for examples.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) attachments: Option<u32>,
+    pub attachments: Option<u32>,
     /// Digests of the hosts that the prompt names or the call visits, and that redaction has taken out of their texts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) hidden_hosts: Vec<HostDigest>,
+    pub hidden_hosts: Vec<HostDigest>,
     /// Digests of the domains above the hidden hosts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) hidden_domains: Vec<HostDigest>,
+    pub hidden_domains: Vec<HostDigest>,
     /// The ids of the password fields on the page that the result shows, if its text no longer has them. What the agent
     /// or its script then types there is masked.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) password_fields: Vec<String>,
+    pub password_fields: Vec<String>,
     /// The passwords that redaction has taken out of the call.
     #[serde(skip)]
-    pub(crate) passwords: Vec<TypedPassword>,
+    pub passwords: Vec<TypedPassword>,
     /// The work tags of its agent, which the daemon derives from `operator`.
     #[serde(skip)]
     pub work: Vec<String>,
     /// Whether the daemon has taken up its `handoff`.
     #[serde(skip)]
-    pub(crate) has_new_agent: bool,
+    pub has_new_agent: bool,
     /// The number of its step, if the daemon has made this event of a script's call.
     #[serde(skip)]
-    pub(crate) inner_step: Option<u32>,
+    pub inner_step: Option<u32>,
     /// Whether another event of its batch follows, so that it needs no sync of its own.
     #[serde(skip)]
-    pub(crate) shares_sync: bool,
+    pub shares_sync: bool,
     /// Whether `operator` had any tools.
     #[serde(skip)]
-    pub(crate) has_tools: bool,
+    pub has_tools: bool,
     /// The files that the call reads or edits, and its working directory, from the project's root. They bring the
     /// lessons for their paths, and are never recorded. Without these and `origin.os`, they are read from the action.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) files: Vec<String>,
+    pub files: Vec<String>,
     /// The checkouts below the working directory that the call works in. They bring their projects' lessons, and are
     /// never recorded.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) checkouts: Vec<CheckoutBelow>,
+    pub checkouts: Vec<CheckoutBelow>,
     /// How many events a client on another machine has dropped since it last said so. The daemon adds them to its health.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) dropped: Option<u64>,
+    pub dropped: Option<u64>,
     /// When the client stops waiting for the reply. It travels in [`Event::WAIT_HEADER`].
     #[serde(skip)]
-    pub(crate) deadline: Option<Instant>,
+    pub deadline: Option<Instant>,
 }
 
 /// A checkout that a call works in from a folder above it.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "HookCheckout")]
-pub(crate) struct CheckoutBelow {
+pub struct CheckoutBelow {
     pub project: String,
     /// Other names of the project.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -174,7 +171,7 @@ pub(crate) struct CheckoutBelow {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "type", rename_all = "kebab-case")]
 #[schemars(rename = "HookEventKind")]
-pub(crate) enum EventKind {
+pub enum EventKind {
     SessionStart,
     Prompt {
         text: String,
@@ -197,37 +194,37 @@ pub(crate) enum EventKind {
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 #[schemars(rename = "HookReply")]
-pub(crate) struct EventReply {
+pub struct EventReply {
     /// Text for the model.
-    pub(crate) context: Option<String>,
+    pub context: Option<String>,
     /// For a gateway, the id by which a receipt refers to `context`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) context_id: Option<u64>,
+    pub context_id: Option<u64>,
     /// For a gateway, the length of the start of `context` that all runs of the agent share. It belongs before the task.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) leading_bytes: Option<usize>,
+    pub leading_bytes: Option<usize>,
     /// For a gateway, present if the leading part may also brief the agent's next runs while the daemon is away.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) standby: Option<Standby>,
+    pub standby: Option<Standby>,
     /// Lines for the user.
-    pub(crate) notices: Vec<String>,
+    pub notices: Vec<String>,
     /// The project's files, and package scripts as `script:NAME`, that the lessons in `context` depend on.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) needs: Vec<String>,
+    pub needs: Vec<String>,
     /// Packages, as in `pypi:httpx >=0.28`, whose lessons were left out until the caller names them in `uses`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) packages: Vec<String>,
+    pub packages: Vec<String>,
     /// By lesson id, the names in a lesson that its author's checkout had, such as `path:db/seed.sh`. The other kinds
     /// are `script`, `make`, `just` and `identifier`. A lesson may be outdated if the caller's checkout lacks one.
     /// `scope` names a file or folder that the lesson is limited to, and which need never have existed.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) anchors: BTreeMap<String, Vec<String>>,
+    pub anchors: BTreeMap<String, Vec<String>>,
 }
 
 /// What a gateway needs to tell whether the leading part of a reply is still current.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "HookStandby")]
-pub(crate) struct Standby {
+pub struct Standby {
     /// The ids of its lessons.
     pub lessons: Vec<String>,
     /// A number that grows whenever a lesson may have changed, from before they were chosen.
@@ -236,15 +233,15 @@ pub(crate) struct Standby {
 
 impl EventReply {
     /// The start of `context` that all runs of the agent share.
-    pub(crate) fn leading_text(&self) -> Option<&str> {
+    pub fn leading_text(&self) -> Option<&str> {
         self.context.as_deref()?.get(..self.leading_bytes?)
     }
 }
 
 impl Event {
-    pub(crate) const WAIT_HEADER: &str = "Folklore-Wait-Ms";
+    pub const WAIT_HEADER: &str = "Folklore-Wait-Ms";
 
-    pub(crate) fn new(id: String, origin: Origin, kind: EventKind) -> Self {
+    pub fn new(id: String, origin: Origin, kind: EventKind) -> Self {
         Self {
             id,
             origin,
@@ -287,23 +284,23 @@ impl Event {
     }
 
     /// An event for a relay, cut to a size that the daemon accepts.
-    pub(crate) fn relayed(id: String, origin: Origin, kind: EventKind) -> Self {
+    pub fn relayed(id: String, origin: Origin, kind: EventKind) -> Self {
         let mut event = Self::new(id, origin, kind);
         event.bound();
         event
     }
 
     /// An event that records nothing. It stands for its caller, whose rights to `bank` are checked as for any event.
-    pub(crate) fn probe(bank: Option<String>, confined: bool) -> Self {
+    pub fn probe(bank: Option<String>, confined: bool) -> Self {
         Self::new("probe".into(), Origin { bank, confined, ..Origin::default() }, EventKind::SessionStart)
     }
 
     /// Whether the client has checked its project against the reply to this event, and asks for another.
-    pub(crate) fn replaces_reply(&self) -> bool {
+    pub fn replaces_reply(&self) -> bool {
         !self.missing.is_empty() || !self.uses.is_empty()
     }
 
-    pub(crate) fn text_bytes(&self) -> usize {
+    pub fn text_bytes(&self) -> usize {
         let body = match &self.kind {
             EventKind::Prompt { text } | EventKind::SubagentStart { text } => text.len(),
             EventKind::Tool { action, observation } => action.len() + observation.len(),
@@ -313,21 +310,21 @@ impl Event {
         body + operator + self.said.iter().map(String::len).sum::<usize>()
     }
 
-    pub(crate) fn kind(&self) -> &EventKind {
+    pub fn kind(&self) -> &EventKind {
         &self.kind
     }
 
-    pub(crate) fn bank(&self) -> Option<&str> {
+    pub fn bank(&self) -> Option<&str> {
         self.origin.bank.as_deref()
     }
 
-    pub(crate) fn confine_to(&mut self, bank: String) {
+    pub fn confine_to(&mut self, bank: String) {
         self.origin.bank = Some(bank);
         self.origin.confined = true;
     }
 
     /// Cuts the texts to a size that the daemon accepts.
-    pub(crate) fn bound(&mut self) {
+    pub fn bound(&mut self) {
         self.bound_context();
         for text in self.texts().filter(|text| text.len() > MAX_SENT_BYTES) {
             *text = elide(&clean(&without_escapes(text)), MAX_SENT_BYTES);
@@ -343,7 +340,7 @@ impl Event {
     }
 
     /// Removes what only a live reply needs, before the event is spooled.
-    pub(super) fn drop_reply_inputs(&mut self) {
+    pub(crate) fn drop_reply_inputs(&mut self) {
         self.files.clear();
         self.uses.clear();
         self.uninvolved.clear();
@@ -355,7 +352,7 @@ impl Event {
     }
 
     /// The paths that the agent works on. A gateway does not report them.
-    pub(super) fn touched_paths(&self) -> Vec<String> {
+    pub fn touched_paths(&self) -> Vec<String> {
         match &self.kind {
             EventKind::Tool { action, .. } if self.files.is_empty() && self.origin.os.is_none() => {
                 touched::by_spelling(action)
@@ -365,7 +362,7 @@ impl Event {
     }
 
     /// Marks the agent's words and its call if [`Self::redact`] will remove characters from them.
-    pub(crate) fn mark_altered(&mut self) {
+    pub fn mark_altered(&mut self) {
         self.said.iter_mut().filter(|text| altered::would_change(without_thinking(text))).for_each(altered::mark);
         if let EventKind::Tool { action, observation } = &mut self.kind
             && altered::would_change(action)
@@ -375,7 +372,7 @@ impl Event {
     }
 
     /// Removes what only reflection reads.
-    pub(crate) fn drop_context(&mut self) {
+    pub fn drop_context(&mut self) {
         self.said.clear();
         self.instructions.clear();
     }
@@ -416,14 +413,14 @@ impl Event {
     }
 
     /// Masks what a script's code may type, in an event that waits on disk before its run can tell a password.
-    pub(crate) fn mask_typed_by_script(&mut self) {
+    pub fn mask_typed_by_script(&mut self) {
         if let EventKind::Tool { action, observation } = &mut self.kind {
             mark_passwords(&typed_by_script(action), action, observation);
         }
     }
 
     /// Normalises, redacts and shortens the texts, as they are written to disk.
-    pub(crate) fn redact(&mut self) {
+    pub fn redact(&mut self) {
         self.operator.iter_mut().chain(self.handoff.as_deref_mut()).for_each(PromptAndTools::redact);
         for text in self.said.iter_mut().chain([&mut self.instructions]) {
             *text = clean(text);
@@ -437,12 +434,12 @@ impl Event {
         if let Some(visit) = &mut self.origin.visit {
             visit.from.truncate(MAX_NAMES);
         }
-        self.loaded.truncate(crate::workspace::notes::MAX_LOADED);
+        self.loaded.truncate(folklore_workspace::MAX_LOADED);
         self.checkouts.truncate(touched::MAX_CHECKOUTS);
         self.checkouts.iter_mut().for_each(|it| it.aliases.truncate(MAX_NAMES));
         for files in self.checkouts.iter_mut().map(|it| &mut it.files).chain([&mut self.files]) {
             files.truncate(touched::MAX_FILES);
-            files.retain(|file| file.len() <= touched::MAX_PATH_BYTES);
+            files.retain(|file| file.len() <= MAX_PATH_BYTES);
         }
         self.uses.truncate(MAX_PACKAGES);
         self.uninvolved.truncate(MAX_PACKAGES);
@@ -473,7 +470,7 @@ impl Event {
     }
 
     /// Moves the event into an environment. Production leaves it where its origin says that it is.
-    pub(crate) fn enter(&mut self, environment: Environment) {
+    pub fn enter(&mut self, environment: Environment) {
         let first = self.origin.visit.as_mut().and_then(|visit| visit.from.first_mut());
         let below = self.checkouts.iter_mut().map(|checkout| &mut checkout.project);
         for project in below.chain(first).chain([&mut self.origin.project]) {
@@ -510,7 +507,7 @@ impl Event {
 }
 
 /// A call that has no result yet, as the run log would have it.
-pub(crate) fn redacted_action(action: &str) -> String {
+pub fn redacted_action(action: &str) -> String {
     let mut action = action.to_owned();
     mask_pending_script(&mut action);
     let kind = EventKind::Tool { action, observation: String::new() };

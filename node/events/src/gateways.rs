@@ -5,19 +5,19 @@ use std::{collections::BTreeSet, time::Duration};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::conversations::{
+use crate::{
     receipts::ReceiptScope,
     run_names::{NameHash, run_name},
 };
 
-pub(crate) const ROUTE: &str = "hook/gateways";
+pub const ROUTE: &str = "hook/gateways";
 /// The longest time for which the daemon keeps a report open.
-pub(crate) const POLL: Duration = Duration::from_secs(10);
+pub const POLL: Duration = Duration::from_secs(10);
 
 /// A short hash of a run's name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "HookRunTag")]
-pub(crate) struct RunTag(u64);
+pub struct RunTag(u64);
 
 impl RunTag {
     pub fn of_name(name: &str) -> Self {
@@ -39,7 +39,7 @@ impl From<NameHash> for RunTag {
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "HookGatewayRequest")]
-pub(crate) struct GatewayRequest {
+pub struct GatewayRequest {
     pub scope: ReceiptScope,
     /// A random number that names the gateway's process.
     pub gateway: u64,
@@ -49,7 +49,7 @@ pub(crate) struct GatewayRequest {
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "type", rename_all = "kebab-case")]
 #[schemars(rename = "HookGatewayCall")]
-pub(crate) enum GatewayCall {
+pub enum GatewayCall {
     /// Lists the runs with unsent messages. The reply comes when the daemon wants the next report.
     Report {
         /// That of the previous reply, or 0.
@@ -87,7 +87,7 @@ pub(crate) enum GatewayCall {
 #[derive(Debug, Clone, Copy, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[schemars(rename = "HookGapCause")]
-pub(crate) enum GapCause {
+pub enum GapCause {
     TooLong,
     Encoding,
 }
@@ -95,7 +95,7 @@ pub(crate) enum GapCause {
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 #[schemars(rename = "HookGatewayReply")]
-pub(crate) struct GatewayReply {
+pub struct GatewayReply {
     /// The round that the next report answers.
     pub round: u64,
     /// The revision of the daemon's lessons, if it differs from the report's.

@@ -10,10 +10,9 @@ use std::{
     time::{Duration, SystemTime},
 };
 
+use folklore_api::{Incidents, TimeMs};
+use folklore_config::private_files::{self as files, HOOKS_DIR};
 use folklore_os::{lock, private};
-
-use super::files::{self, HOOKS_DIR};
-use crate::api::{Incidents, TimeMs};
 
 /// Bounds the disk use on a file system without sparse files.
 const MAX_COUNT: u64 = 10_000_000;
@@ -24,7 +23,7 @@ const UNREPORTED: Counter = Counter { name: "unreported", expires_after: DROPS }
 
 /// Why an event was dropped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum DropCause {
+pub enum DropCause {
     /// The hook had to end before it had delivered or queued the event.
     Deadline,
     /// The queue was full or not writable, or its file was damaged.
@@ -74,7 +73,7 @@ impl Counter {
 
 /// The counts of one home.
 #[derive(Clone)]
-pub(crate) struct Losses {
+pub struct Losses {
     dir: PathBuf,
 }
 

@@ -1,14 +1,10 @@
 //! Where a conversation takes place, and the id that follows from that.
 
+use folklore_privacy::{CODING, RunKind};
+use folklore_scope::{Os, environment};
+use folklore_workspace::project;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-
-use crate::{
-    environment,
-    privacy::run_policy::{CODING, RunKind},
-    scope::Os,
-    workspace::project,
-};
 
 /// The length of each of the two keys in the id of a visit.
 const KEY_CHARS: usize = 8;
@@ -17,7 +13,7 @@ const KEY_CHARS: usize = 8;
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "HookOrigin")]
-pub(crate) struct Origin {
+pub struct Origin {
     pub agent: String,
     pub session: String,
     /// Names a branch of the session. It is a conversation of its own, but shares the session's control group, and a
@@ -49,7 +45,7 @@ pub(crate) struct Origin {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "HookVisit")]
-pub(crate) struct Visit {
+pub struct Visit {
     /// The name of the project in which it began, and then that project's aliases.
     pub from: Vec<String>,
     /// The client has changed its working directory. Otherwise a step may have parts of both projects, and its lessons
@@ -59,7 +55,7 @@ pub(crate) struct Visit {
 
 impl Visit {
     /// The tags of the project in which the conversation began.
-    pub fn first_project(&self) -> Vec<String> {
+    pub(crate) fn first_project(&self) -> Vec<String> {
         self.from.split_first().map(|(name, aliases)| project::tags(name, aliases)).unwrap_or_default()
     }
 }
@@ -126,11 +122,11 @@ impl Origin {
 }
 
 /// The first part of the ids of the visits from a project with these tags.
-pub(crate) fn project_key(tags: &[String]) -> String {
+pub fn project_key(tags: &[String]) -> String {
     digest(&[tags.first().map_or("", String::as_str)])[..KEY_CHARS].to_owned()
 }
 
 /// 128 bits of the hash of `parts`, in hex.
-pub(crate) fn digest(parts: &[&str]) -> String {
+pub fn digest(parts: &[&str]) -> String {
     blake3::hash(parts.join("\0").as_bytes()).to_hex()[..32].to_owned()
 }

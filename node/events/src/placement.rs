@@ -1,12 +1,12 @@
 //! Where a gateway's new conversation belongs: it begins a run, joins one, or repeats a conversation of one.
 //!
-//! The daemon decides that with the conversation's first [batch](super::batch). After an outage, the gateway's queue
+//! The daemon decides that with the conversation's first [batch](crate::batch). After an outage, the gateway's queue
 //! asks the same receipts one by one.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{
+use crate::{
     Event, Origin,
     receipts::{Receipt, hash},
 };
@@ -14,7 +14,7 @@ use super::{
 /// What is needed to find a conversation's run.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "HookPlacement")]
-pub(crate) struct Placement {
+pub struct Placement {
     /// The receipt with which it would begin a run. Its `number` is that of the replies in its request.
     pub first: Receipt,
     /// Its name as a further conversation of a run.
@@ -33,7 +33,8 @@ pub(crate) struct Placement {
 }
 
 /// What the daemon knows of other conversations, as one gateway sees it.
-pub(crate) trait ReceiptSource {
+#[expect(async_fn_in_trait, reason = "every caller knows the type, and so whether its futures are Send")]
+pub trait ReceiptSource {
     type Error;
 
     async fn find(&self, key: u64) -> Result<Option<Receipt>, Self::Error>;
@@ -87,17 +88,17 @@ impl Placement {
     }
 }
 
-pub(crate) fn request_key(session: &str, chain: u64) -> u64 {
+pub fn request_key(session: &str, chain: u64) -> u64 {
     hash("request", [session, chain.to_string().as_str()])
 }
 
 /// Leads to the latest reply in a named run's conversation, whichever caller asks.
-pub(crate) fn answered_key(receipt: &Receipt) -> u64 {
+pub fn answered_key(receipt: &Receipt) -> u64 {
     hash("answered", [receipt.session.as_str(), receipt.subagent.as_deref().unwrap_or_default()])
 }
 
 /// Has a receipt once the first request of such a conversation has failed.
-pub(crate) fn failed_key(receipt: &Receipt) -> u64 {
+pub fn failed_key(receipt: &Receipt) -> u64 {
     hash("failed", [receipt.session.as_str(), receipt.subagent.as_deref().unwrap_or_default()])
 }
 
@@ -107,13 +108,13 @@ fn first_gateway(receipt: &Receipt) -> Option<u64> {
     u64::from_str_radix(name.rsplit('.').nth(1)?, 16).ok()
 }
 
-pub(crate) fn move_origin(origin: &mut Origin, target: &Receipt) {
+pub fn move_origin(origin: &mut Origin, target: &Receipt) {
     origin.session.clone_from(&target.session);
     origin.project.clone_from(&target.project);
     fill(&mut origin.branch, &target.branch);
 }
 
-pub(crate) fn move_event(event: &mut Event, target: &Receipt) {
+pub fn move_event(event: &mut Event, target: &Receipt) {
     move_origin(&mut event.origin, target);
     if let (None, Some(subagent)) = (&event.subagent, &target.subagent) {
         event.id = format!("{subagent}-{}", event.id);
@@ -121,7 +122,7 @@ pub(crate) fn move_event(event: &mut Event, target: &Receipt) {
     fill(&mut event.subagent, &target.subagent);
 }
 
-pub(crate) fn move_receipt(receipt: &mut Receipt, target: &Receipt) {
+pub fn move_receipt(receipt: &mut Receipt, target: &Receipt) {
     receipt.session.clone_from(&target.session);
     receipt.project.clone_from(&target.project);
     fill(&mut receipt.branch, &target.branch);
@@ -129,7 +130,7 @@ pub(crate) fn move_receipt(receipt: &mut Receipt, target: &Receipt) {
 }
 
 /// A branch of a provisional conversation keeps its own name.
-pub(crate) fn fill(name: &mut Option<String>, of_target: &Option<String>) {
+pub fn fill(name: &mut Option<String>, of_target: &Option<String>) {
     if name.is_none() {
         name.clone_from(of_target);
     }

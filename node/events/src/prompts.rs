@@ -9,23 +9,17 @@
 //! Fixed text around a task stays in the recorded run. It may define the answer's form, which the lesson writer must
 //! see, and an example's key must not change when a template becomes known.
 
-mod sections;
-mod system;
-mod templates;
+pub(crate) mod sections;
 
 use std::sync::Arc;
 
 use folklore_formats::{page::Page, steps};
 
-pub(crate) use self::{
-    sections::{errors, goal},
-    system::{SystemMessages, SystemTask},
-    templates::Templates,
-};
+pub(crate) use self::sections::goal;
 
 /// A prompt or a tool's result, with its page set apart.
 #[derive(Clone)]
-pub(crate) struct PromptParts {
+pub struct PromptParts {
     pub page: Option<Arc<Page>>,
     /// The text around the page.
     pub rest: String,

@@ -5,32 +5,28 @@
 //!
 //! A receipt refers to its texts by id. Only the daemon stores texts, when it gives them, so a caller cannot plant one.
 
-mod log;
-
 use std::collections::BTreeMap;
 
+use folklore_api::ModelTurn;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-pub(super) use self::log::{Quotation, ReceiptLog};
-use crate::api::ModelTurn;
-
 /// The keys of one call.
-pub(crate) const MAX_KEYS: usize = 128;
+pub const MAX_KEYS: usize = 128;
 /// The calls of a reply that a receipt keeps.
-pub(crate) const MAX_CALLS: usize = 32;
+pub const MAX_CALLS: usize = 32;
 /// The length of each of those calls.
-pub(crate) const MAX_CALL_BYTES: usize = 1024;
+pub const MAX_CALL_BYTES: usize = 1024;
 /// A hash that no signature has.
 const NO_SIGNATURE: u64 = 0;
 
 /// The id by which receipts refer to a text.
-pub(crate) fn text_id(text: &str) -> u64 {
+pub fn text_id(text: &str) -> u64 {
     u64::from_le_bytes(blake3::hash(text.as_bytes()).as_bytes().first_chunk().copied().unwrap_or_default())
 }
 
 /// A hash that is the same on every machine, because replicas and the daemon compare these values.
-pub(crate) fn hash<'a>(kind: &'a str, texts: impl IntoIterator<Item = &'a str>) -> u64 {
+pub fn hash<'a>(kind: &'a str, texts: impl IntoIterator<Item = &'a str>) -> u64 {
     let mut hasher = blake3::Hasher::new();
     for text in [kind].into_iter().chain(texts) {
         hasher.update(&(text.len() as u64).to_le_bytes()).update(text.as_bytes());
@@ -42,7 +38,7 @@ pub(crate) fn hash<'a>(kind: &'a str, texts: impl IntoIterator<Item = &'a str>) 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 #[schemars(rename = "HookReceipt")]
-pub(crate) struct Receipt {
+pub struct Receipt {
     pub session: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub branch: Option<String>,
@@ -93,7 +89,7 @@ pub(crate) struct Receipt {
 /// A call of the model.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "HookTurn")]
-pub(crate) struct ReportedTurn {
+pub struct ReportedTurn {
     /// A later report with the same id replaces the call's tokens.
     pub id: u64,
     pub turn: ModelTurn,
@@ -110,7 +106,7 @@ impl Receipt {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "type", rename_all = "kebab-case")]
 #[schemars(rename = "HookModelReply")]
-pub(crate) enum ModelReply {
+pub enum ModelReply {
     Message {
         text: String,
     },
@@ -128,7 +124,7 @@ pub(crate) enum ModelReply {
 /// A text, and the turn that it was added to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "HookAddedText")]
-pub(crate) struct AddedText {
+pub struct AddedText {
     /// The position of the turn in the request.
     pub at: usize,
     /// The hash of the turn.
@@ -143,7 +139,7 @@ pub(crate) struct AddedText {
 /// The start of an added text, which stands before its turn.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "HookLeadingText")]
-pub(crate) struct Leading {
+pub struct Leading {
     pub bytes: usize,
     /// Whether it is a content part of its own, which can take a cache mark.
     pub is_own_part: bool,
@@ -153,7 +149,7 @@ pub(crate) struct Leading {
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "HookReceiptScope")]
-pub(crate) struct ReceiptScope {
+pub struct ReceiptScope {
     /// As in an event's origin.
     pub bank: Option<String>,
     /// As in an event's origin.
@@ -165,7 +161,7 @@ pub(crate) struct ReceiptScope {
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "HookSaveReceipt")]
-pub(crate) struct SaveReceipt {
+pub struct SaveReceipt {
     pub scope: ReceiptScope,
     /// Each key leads to this receipt from now on.
     pub keys: Vec<u64>,
@@ -176,7 +172,7 @@ pub(crate) struct SaveReceipt {
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "HookFindReceipt")]
-pub(crate) struct FindReceipt {
+pub struct FindReceipt {
     pub scope: ReceiptScope,
     /// The first key that has a receipt counts.
     pub keys: Vec<u64>,
@@ -189,7 +185,7 @@ pub(crate) struct FindReceipt {
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 #[schemars(rename = "HookReceiptSearch")]
-pub(crate) struct ReceiptSearch {
+pub struct ReceiptSearch {
     pub found: Option<FoundReceipt>,
     /// Whether the daemon has a model that reflects on conversations. It is never null in a response.
     pub has_author: Option<bool>,
@@ -197,7 +193,7 @@ pub(crate) struct ReceiptSearch {
 
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "HookFoundReceipt")]
-pub(crate) struct FoundReceipt {
+pub struct FoundReceipt {
     /// The position of its key in the request.
     pub key: usize,
     pub receipt: Receipt,

@@ -3,25 +3,22 @@
 //! An approver's reason is free text, and may look like an error that the agent should get past. The step of a reported
 //! rejection therefore begins with a fixed sentence, which every reader of steps knows for a refusal, also at other sites.
 
+use folklore_api::{Approver, Feedback, TimeMs};
 use folklore_fixes::is_rejected_call;
+use folklore_privacy::{Strictness, mask_message, mask_step, redacted};
 use folklore_store::run::{MAX_REASON_BYTES, Step, clean, elide};
-
-use crate::{
-    api::{Approver, Feedback, TimeMs},
-    privacy::sanitize::{Strictness, mask_message, mask_step, redacted},
-};
 
 /// Stored steps have it, so never reword it.
 const REJECTED: &str = "The tool call was rejected.";
 
 /// The observation for a rejected call whose agent was told `result`.
-pub(crate) fn rejected_observation(result: &str) -> String {
+pub fn rejected_observation(result: &str) -> String {
     let result = without_exit_code(result);
     if is_rejected_call(result) { result.to_owned() } else { format!("{REJECTED} {result}").trim_end().to_owned() }
 }
 
 /// The masked feedback for the step of a rejected call.
-pub(crate) fn rejection_in(step: &Step, approver: Approver, strictness: Strictness, at: TimeMs) -> Feedback {
+pub fn rejection_in(step: &Step, approver: Approver, strictness: Strictness, at: TimeMs) -> Feedback {
     let result = without_exit_code(&step.observation);
     let mut call = redacted(&clean(&step.action));
     let mut reason = redacted(clean(result.strip_prefix(REJECTED).unwrap_or(result)).trim());

@@ -3,14 +3,13 @@
 use std::fmt;
 
 use folklore_protocol::RunDigest;
+use folklore_scope::Environment;
 use folklore_store::run::digest_hex;
 use serde::{Deserialize, Serialize};
 
-use crate::environment::Environment;
-
 /// Stands for a name in indexes and on the wire, because a run's name may be personal data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub(crate) struct NameHash(pub RunDigest);
+pub struct NameHash(pub RunDigest);
 
 impl NameHash {
     /// A digest in hex stands for itself, so that a finished run is found without an index.
@@ -33,11 +32,11 @@ impl fmt::Display for NameHash {
 }
 
 /// The name in a conversation's `Folklore-Run` header. The gateway calls such a session `RUN.INSTANCE.NUMBER`.
-pub(crate) fn run_name(session: &str) -> Option<&str> {
+pub fn run_name(session: &str) -> Option<&str> {
     session.rsplitn(3, '.').nth(2)
 }
 
 /// Parses a full run id.
-pub(crate) fn parse_digest(hex: &str) -> Option<RunDigest> {
+pub fn parse_digest(hex: &str) -> Option<RunDigest> {
     data_encoding::HEXLOWER_PERMISSIVE.decode(hex.as_bytes()).ok()?.try_into().ok()
 }

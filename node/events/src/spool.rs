@@ -6,14 +6,16 @@ use std::{
     time::{SystemTime, UNIX_EPOCH},
 };
 
+use folklore_api::ApiResult;
+use folklore_config::private_files::{self as files, FileError, HOOKS_DIR};
+use folklore_store::integrity;
 use serde::{Deserialize, Serialize};
 
-use super::{
+use crate::{
     event::Event,
-    files::{self, FileError, HOOKS_DIR},
     losses::{DropCause, Losses},
+    origin::Origin,
 };
-use crate::{api::ApiResult, integrity, learning::run_log::origin::Origin};
 
 /// Bounds the disk use while no daemon can run: about 130 MB if every event has the largest size.
 const MAX_EVENTS: usize = 4_000;
@@ -24,14 +26,14 @@ const NEWER_FORMATS: &str = "spool-newer";
 const SESSION_MARK: &str = "-session-";
 
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Spooled {
+pub struct Spooled {
     pub event: Event,
     /// The client gave up on the reply, so the agent has not seen what the daemon may have put in it.
     pub reply_lost: bool,
 }
 
 #[derive(Clone)]
-pub(crate) struct Spool(PathBuf);
+pub struct Spool(PathBuf);
 
 impl Spool {
     pub fn new(home: &Path) -> Self {

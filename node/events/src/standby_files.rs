@@ -8,21 +8,20 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_config::private_files::{self as files, FileError, HOOKS_DIR};
+use folklore_store::integrity;
 use serde::{Deserialize, Serialize};
 
-use super::files::{self, FileError, HOOKS_DIR};
-use crate::integrity;
-
-pub(crate) const STANDBY_DIR: &str = "hooks/standby";
+pub const STANDBY_DIR: &str = "hooks/standby";
 
 /// Where the gateways of a destination keep their queues. Each locks a file there while it runs.
-pub(crate) fn queue_dir(home: &Path, destination: &str) -> PathBuf {
+pub fn queue_dir(home: &Path, destination: &str) -> PathBuf {
     home.join(HOOKS_DIR).join(format!("gateway-{destination}"))
 }
 
 /// The rules and the playbook that all runs of an agent get.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct StandbyBriefing {
+pub struct StandbyBriefing {
     /// The hash of the agent and its project.
     pub agent: u64,
     /// The hash of its whole system prompt. `None` once different ones have got this text, as those with a date do.
@@ -32,7 +31,7 @@ pub(crate) struct StandbyBriefing {
 }
 
 /// The folder of one destination.
-pub(crate) struct StandbyFiles(PathBuf);
+pub struct StandbyFiles(PathBuf);
 
 impl StandbyFiles {
     pub fn new(home: &Path, destination: &str) -> Self {

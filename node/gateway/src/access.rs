@@ -7,10 +7,10 @@ use std::{
 };
 
 use axum::http::{HeaderMap, header, request::Parts};
+use folklore_client::Relay;
 use parking_lot::Mutex;
 
 use super::{daemon_watch::DaemonWatch, error::GatewayError, headers::take_header};
-use crate::interfaces::hooks::Relay;
 
 /// After this time a token is checked again in the background.
 const RECHECK_AFTER: Duration = Duration::from_secs(2);
@@ -21,13 +21,13 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What a token is presented for.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Purpose {
+pub(crate) enum Purpose {
     Calls,
     /// Also open to a token that may read the daemon's metrics.
     Metrics,
 }
 
-pub(super) struct Access {
+pub(crate) struct Access {
     purpose: Purpose,
     daemon: Arc<DaemonWatch>,
     relay: Arc<Relay>,
@@ -37,7 +37,7 @@ pub(super) struct Access {
 }
 
 /// Removes the token from its header or from the start of the path. Returns it, and the rest of the path.
-pub(super) fn take_token(head: &mut Parts) -> (Option<String>, String) {
+pub(crate) fn take_token(head: &mut Parts) -> (Option<String>, String) {
     let in_header =
         take_header(&mut head.headers, "folklore-token").and_then(|value| Some(value.to_str().ok()?.to_owned()));
     let Some(rest) = head.uri.path().strip_prefix("/token/") else { return (in_header, head.uri.path().to_owned()) };
@@ -46,7 +46,7 @@ pub(super) fn take_token(head: &mut Parts) -> (Option<String>, String) {
 }
 
 /// Only for the gateway's own routes. On any other, this header holds the caller's key for the upstream.
-pub(super) fn bearer_token(headers: &HeaderMap) -> Option<&str> {
+pub(crate) fn bearer_token(headers: &HeaderMap) -> Option<&str> {
     let (scheme, token) = headers.get(header::AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
     scheme.eq_ignore_ascii_case("bearer").then_some(token.trim())
 }

@@ -4,14 +4,17 @@
 
 use std::sync::Arc;
 
+use folklore_client::ModelContext;
+use folklore_events::Leading;
+use folklore_privacy::resolve_references;
+
 use super::{cache_marks::ClientMarks, call::Call, history::Additions, splice::Spot};
-use crate::{conversations::receipts::Leading, interfaces::hooks::ModelContext, privacy::sanitize::resolve_references};
 
 /// A prompt that is rebuilt at each step gets the first text that was added, and this many of the latest.
 const REPEATED_TEXTS: usize = 3;
 
 /// Decides how a new text joins the turn at `at`. That holds for the whole conversation, wherever the client's marks go.
-pub(super) fn place(call: &Call<'_>, at: usize, text: &mut ModelContext) {
+pub(crate) fn place(call: &Call<'_>, at: usize, text: &mut ModelContext) {
     let Some(leading) = &mut text.leading else { return };
     if call.start_of_prompt(at).is_some() {
         leading.is_own_part = ClientMarks::of(call.request).allows_marks();
@@ -20,7 +23,7 @@ pub(super) fn place(call: &Call<'_>, at: usize, text: &mut ModelContext) {
     }
 }
 
-pub(super) fn spots(call: &Call<'_>, additions: &Additions) -> Vec<(Spot, Arc<str>)> {
+pub(crate) fn spots(call: &Call<'_>, additions: &Additions) -> Vec<(Spot, Arc<str>)> {
     let mut texts = Vec::new();
     for (at, added) in additions {
         if let Some(end) = call.spot(*at) {
@@ -73,7 +76,7 @@ fn start_for(call: &Call<'_>, at: usize, leading: Leading, first: &mut Option<(u
 }
 
 /// The size of the texts that are `spliced` into a call, and of those in the history that the model's server keeps.
-pub(super) fn added_bytes(call: &Call<'_>, additions: &Additions, spliced: &[(Spot, Arc<str>)]) -> usize {
+pub(crate) fn added_bytes(call: &Call<'_>, additions: &Additions, spliced: &[(Spot, Arc<str>)]) -> usize {
     let mut bytes: usize = spliced.iter().map(|(_, text)| text.len()).sum();
     if call.request.continues.is_some() {
         let kept = additions.iter().filter(|(at, _)| **at < call.first).flat_map(|(_, texts)| texts);
@@ -85,7 +88,7 @@ pub(super) fn added_bytes(call: &Call<'_>, additions: &Additions, spliced: &[(Sp
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::interfaces::gateway::{api::Api, call::Earlier, request::ModelRequest, splice::splice, testing::labels};
+    use crate::{api::Api, call::Earlier, request::ModelRequest, splice::splice, testing::labels};
 
     /// `<` stands for the leading part within a text, and `>` for the rest after one. The client has sent neither, nor
     /// what is between `«` and `»`.

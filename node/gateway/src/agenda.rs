@@ -13,7 +13,7 @@ const MAX_GRADED: usize = 512;
 const PATIENCE: u32 = 60;
 
 #[derive(Default)]
-pub(super) struct Agenda {
+pub(crate) struct Agenda {
     /// By the table's id, which is also the second part of the other fields' items.
     entries: HashMap<u64, Entry>,
     by_deadline: BTreeSet<(Instant, u64)>,
@@ -88,7 +88,7 @@ fn idle_limit(conversation: &Conversation, idle: Duration) -> Option<Duration> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::interfaces::gateway::testing::{conversation, labels};
+    use crate::testing::{conversation, labels};
 
     const IDLE: Duration = Duration::from_secs(10);
 

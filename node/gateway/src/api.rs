@@ -21,7 +21,7 @@ const OTHER_WORK: [&str; 14] = [
 ];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Api {
+pub(crate) enum Api {
     /// OpenAI's Chat Completions.
     Chat,
     /// OpenAI's Responses.
@@ -39,7 +39,7 @@ pub(super) enum Api {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Operation<'a> {
+pub(crate) enum Operation<'a> {
     Generate(Api),
     /// Counts the tokens of a request that the client may send next.
     Count(Api),
@@ -125,7 +125,7 @@ fn may_be_claude(path: &str) -> bool {
 }
 
 /// The model in a path such as Bedrock's `/model/NAME/invoke` or Gemini's `/v1beta/models/NAME:generateContent`.
-pub(super) fn model_in(path: &str) -> Option<&str> {
+pub(crate) fn model_in(path: &str) -> Option<&str> {
     if let Some((_, rest)) = path.split_once("/model/") {
         return Some(rest.rsplit_once('/')?.0);
     }

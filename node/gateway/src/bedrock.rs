@@ -14,13 +14,13 @@ const PRELUDE_BYTES: usize = 12;
 const CHECKSUM_BYTES: usize = 4;
 
 /// Whether a request has an AWS signature, which covers its host and its body.
-pub(super) fn is_signed(head: &Parts) -> bool {
+pub(crate) fn is_signed(head: &Parts) -> bool {
     let in_header = head.headers.get(header::AUTHORIZATION).is_some_and(|it| it.as_bytes().starts_with(b"AWS4-"));
     in_header || head.uri.query().is_some_and(|query| query.contains("X-Amz-Signature="))
 }
 
 /// Translates a message of Converse into Anthropic's form. Blocks keep their positions.
-pub(super) fn message(message: &Value) -> Value {
+pub(crate) fn message(message: &Value) -> Value {
     let blocks: Vec<Value> = message["content"].as_array().into_iter().flatten().map(block).collect();
     json!({"role": message["role"], "content": blocks})
 }
@@ -54,13 +54,13 @@ fn tool_result(result: &Value) -> Value {
 }
 
 /// The signature in a `reasoningContent`, whole or streamed. Null if it has none.
-pub(super) fn signature(reasoning: &Value) -> &Value {
+pub(crate) fn signature(reasoning: &Value) -> &Value {
     let signature = reasoning.get("reasoningText").unwrap_or(reasoning).get("signature");
     signature.unwrap_or(&reasoning["redactedContent"])
 }
 
 /// Removes the complete frames from the start of an `application/vnd.amazon.eventstream`, and returns their events.
-pub(super) fn take_events(buffer: &mut Vec<u8>) -> io::Result<Vec<Value>> {
+pub(crate) fn take_events(buffer: &mut Vec<u8>) -> io::Result<Vec<Value>> {
     let mut events = Vec::new();
     let mut taken = 0;
     while let Some(frame_bytes) = length_at(buffer, taken)

@@ -4,39 +4,37 @@ use axum::{
     body::{Body, BodyDataStream, Bytes, HttpBody},
     http::{HeaderMap, header::CONTENT_LENGTH},
 };
+use folklore_api::{ApiError, Grade};
+use folklore_listener::{DecompressError, decompress};
 use folklore_protocol::Outcome;
 use futures::{StreamExt, stream};
 use serde_json::{Map, Value};
 
 use super::{error::GatewayError, traffic::Unread};
-use crate::{
-    api::{ApiError, Grade},
-    interfaces::decompress::{self, DecompressError},
-};
 
 /// A longer request is not followed, whether it has this length before or after decompression.
 const MAX_READ_BYTES: usize = 32 * 1024 * 1024;
 /// Nor is a request with more JSON values, each of which takes up to a kilobyte once it is parsed.
-pub(super) const MAX_VALUES: usize = 250_000;
+pub(crate) const MAX_VALUES: usize = 250_000;
 /// The memory that a request gets on the word of its `Content-Length`.
 const MAX_RESERVED_BYTES: u64 = 8 * 1024 * 1024;
 
-pub(super) enum Received {
+pub(crate) enum Received {
     Whole(Bytes),
     /// The start, and the rest.
     TooLong(Bytes, BodyDataStream),
 }
 
-pub(super) fn rejoin(start: Bytes, rest: BodyDataStream) -> Body {
+pub(crate) fn rejoin(start: Bytes, rest: BodyDataStream) -> Body {
     Body::from_stream(stream::iter([Ok(start)]).chain(rest))
 }
 
-pub(super) fn of_pieces(pieces: Vec<Bytes>) -> Body {
+pub(crate) fn of_pieces(pieces: Vec<Bytes>) -> Body {
     Body::from_stream(stream::iter(pieces.into_iter().map(Ok::<Bytes, axum::Error>)))
 }
 
 /// Raises `Content-Length`, if the request has one.
-pub(super) fn add_to_length(headers: &mut HeaderMap, bytes: usize) {
+pub(crate) fn add_to_length(headers: &mut HeaderMap, bytes: usize) {
     if let Some(length) = headers.get(CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse::<u64>().ok()) {
         headers.insert(CONTENT_LENGTH, length.saturating_add(bytes as u64).into());
     }
@@ -47,7 +45,7 @@ fn buffer_for(bytes: usize) -> Vec<u8> {
     Vec::with_capacity(bytes.next_power_of_two())
 }
 
-pub(super) async fn receive(body: Body) -> Result<Received, GatewayError> {
+pub(crate) async fn receive(body: Body) -> Result<Received, GatewayError> {
     let mut bytes = buffer_for(body.size_hint().lower().min(MAX_RESERVED_BYTES) as usize);
     let mut chunks = body.into_data_stream();
     while let Some(chunk) = chunks.next().await {
@@ -60,7 +58,7 @@ pub(super) async fn receive(body: Body) -> Result<Received, GatewayError> {
 }
 
 /// The grade in a request to `POST /folklore/end`, whose header may have an `outcome`. The rest of the body is ignored.
-pub(super) async fn grade(body: Body, outcome: Option<Outcome>) -> Result<Grade, GatewayError> {
+pub(crate) async fn grade(body: Body, outcome: Option<Outcome>) -> Result<Grade, GatewayError> {
     const SHAPE: &str =
         r#"the body must be JSON like {"outcome": false, "correction": "TEXT"}, with at most 16 KiB of text"#;
     let Received::Whole(bytes) = receive(body).await? else { return Err(ApiError::bad_request(SHAPE).into()) };
@@ -99,21 +97,21 @@ fn mentions_field(text: &str, names: &[&str]) -> bool {
     names.iter().flat_map(spellings).any(|key| text.contains(&key))
 }
 
-pub(super) fn decompress(headers: &HeaderMap, bytes: &Bytes) -> Result<Bytes, Unread> {
+pub(crate) fn decompress(headers: &HeaderMap, bytes: &Bytes) -> Result<Bytes, Unread> {
     decompress::decompress(headers, bytes, MAX_READ_BYTES).map_err(|error| match error {
         DecompressError::TooLong => Unread::TooLong,
         DecompressError::Unsupported | DecompressError::Damaged(_) => Unread::Encoding,
     })
 }
 
-pub(super) fn check_values(json: &[u8]) -> Result<(), Unread> {
+pub(crate) fn check_values(json: &[u8]) -> Result<(), Unread> {
     if count_values(json) > MAX_VALUES { Err(Unread::TooLong) } else { Ok(()) }
 }
 
 /// Counts the values of a JSON text without parsing it.
 ///
 /// A string that starts like JSON counts with its contents, because the arguments and results of calls are parsed too.
-pub(super) fn count_values(json: &[u8]) -> usize {
+pub(crate) fn count_values(json: &[u8]) -> usize {
     let count = |bytes: &[u8]| bytes.iter().filter(|byte| matches!(byte, b'{' | b'[' | b',')).count();
     let is_escaped = |at: usize| json[..at].iter().rev().take_while(|byte| **byte == b'\\').count() % 2 == 1;
     let mut quotes = memchr::memchr_iter(b'"', json).filter(|at| !is_escaped(*at));

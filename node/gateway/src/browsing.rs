@@ -3,19 +3,19 @@
 use std::sync::Arc;
 
 use super::call::Call;
+use folklore_events::{EventKind, PromptParts};
 use folklore_formats::{
     page::{Page, typed_passwords},
     turns::Turn,
 };
-
-use crate::{conversations::EventKind, privacy::sanitize::mark_passwords, prompts::PromptParts};
+use folklore_privacy::mark_passwords;
 
 /// The earlier turns that are searched for a page, when a gateway takes over a conversation.
 const MAX_SEARCHED_TURNS: usize = 8;
 
 /// The latest page that a conversation has shown.
 #[derive(Clone, Default)]
-pub(super) struct Browser(Option<Arc<Page>>);
+pub(crate) struct Browser(Option<Arc<Page>>);
 
 impl Browser {
     /// The state before the turn at `end`.

@@ -21,7 +21,7 @@ const MAX_DEPTH: u8 = 5;
 const FIRST_GPT_WITH_MARKS: (u32, u32) = (5, 6);
 
 /// The marks in a request.
-pub(super) struct ClientMarks {
+pub(crate) struct ClientMarks {
     /// Each with the index of its message. Those of the tools and the system prompt have 0.
     marks: Vec<(usize, CacheMark)>,
     /// How many the request may have. It is 0 if the gateway cannot see all of them.
@@ -122,7 +122,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::interfaces::gateway::api::Api;
+    use crate::api::Api;
 
     fn spare(api: Api, body: &Value) -> Option<(MarkKind, bool)> {
         let body = body.to_string();

@@ -3,11 +3,11 @@
 //! A request that names a cache may not repeat its tools, so an agent's first call looks like a question about a cached
 //! document. A cache with tools has a receipt: from its creation, or else from the first request with a result.
 
+use folklore_events::Receipt;
 use serde::Deserialize;
 use serde_json::{Value, value::RawValue};
 
 use super::{keys::Keys, labels::Labels, tools::Tools, tracker::Tracker};
-use crate::conversations::receipts::Receipt;
 
 /// The caches with tools that a gateway remembers, so that their requests need no search.
 const MAX_KNOWN: usize = 4_096;
@@ -22,7 +22,7 @@ struct NewCache<'a> {
 }
 
 /// Whether a request creates a cache that offers tools.
-pub(super) fn offers_tools(request: &[u8]) -> bool {
+pub(crate) fn offers_tools(request: &[u8]) -> bool {
     serde_json::from_slice(request).is_ok_and(|it: NewCache<'_>| Tools::new(it.tools, &it.tool_config).are_offered())
 }
 

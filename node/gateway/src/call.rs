@@ -2,6 +2,7 @@
 
 use std::{borrow::Cow, collections::HashSet, sync::Arc};
 
+use folklore_events::hash;
 use folklore_formats::{
     page::Page,
     turns::{self, MessagePosition, Reply, ToolResult, Turn},
@@ -10,7 +11,7 @@ use serde_json::json;
 
 use super::{
     compaction::Compaction,
-    history::{Mark, Outline, hash},
+    history::{Mark, Outline},
     hosted,
     labels::Labels,
     rebuilt,
@@ -23,7 +24,7 @@ const MIN_AGENT_PROMPT_BYTES: usize = 200;
 /// A system prompt says at its start which agent it is for.
 const AGENT_LETTERS: usize = 400;
 
-pub(super) struct Call<'a> {
+pub(crate) struct Call<'a> {
     pub request: &'a ModelRequest<'a>,
     pub labels: &'a Labels,
     pub outline: Outline,
@@ -54,7 +55,7 @@ pub(super) struct Call<'a> {
 
 /// The part of a conversation that a request continues without repeating it.
 #[derive(Default)]
-pub(super) struct Earlier {
+pub(crate) struct Earlier {
     pub conversation: Option<u64>,
     pub marks: Vec<Mark>,
     pub reply: Option<Reply>,
@@ -263,7 +264,7 @@ fn program_calls(request: &ModelRequest<'_>, earlier: &Earlier) -> HashSet<Strin
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::interfaces::gateway::{api::Api, splice::splice, testing::labels};
+    use crate::{api::Api, splice::splice, testing::labels};
 
     #[test]
     fn text_is_spliced_into_the_last_turn_and_no_other_byte_changes() {

@@ -2,19 +2,15 @@
 //!
 //! The summary's hash leads to the conversation's latest receipt, so the next request continues the same run.
 
+use folklore_api::FOOTER;
+use folklore_events::hash;
+use folklore_privacy::{BLOCK_START, strip_injected};
 use serde_json::Value;
 
-use super::{
-    history::{Mark, hash},
-    request::with_parts,
-};
-use crate::{
-    api::text::FOOTER,
-    privacy::sanitize::{BLOCK_START, strip_injected},
-};
+use super::{history::Mark, request::with_parts};
 
 /// The latest summary in a request.
-pub(super) struct Compaction<'a> {
+pub(crate) struct Compaction<'a> {
     pub mark: Mark,
     /// The index of its message.
     pub message: usize,
@@ -32,7 +28,7 @@ impl<'a> Compaction<'a> {
 }
 
 /// `None` unless the block or item is a summary.
-pub(super) fn mark_of(block: &Value) -> Option<Mark> {
+pub(crate) fn mark_of(block: &Value) -> Option<Mark> {
     if block["type"] != "compaction" {
         return None;
     }
@@ -41,7 +37,7 @@ pub(super) fn mark_of(block: &Value) -> Option<Mark> {
 
 /// A response of `/responses/compact` without the text that gateways added to its retained messages, which the client
 /// would store as its own. `None` if it has no such text.
-pub(super) fn without_added_text(response: &Value) -> Option<String> {
+pub(crate) fn without_added_text(response: &Value) -> Option<String> {
     let mut cleaned = response.clone();
     remove_added_text(cleaned.get_mut("output")?);
     (cleaned != *response).then(|| cleaned.to_string())

@@ -3,6 +3,7 @@
 //! A request that follows a reply of another gateway nearly always just continues its conversation. So the events of
 //! the turns after that reply go with the search, and the daemon records them if the receipt confirms that guess.
 
+use folklore_events::{Continuation, FoundReceipt};
 use folklore_formats::turns::Turn;
 use tokio::{
     sync::oneshot,
@@ -18,10 +19,9 @@ use super::{
     report::{self, Report, Unreported},
     tracker::Tracker,
 };
-use crate::conversations::{batch::Continuation, receipts::FoundReceipt};
 
 /// Events that have gone to the daemon before their conversation was known.
-pub(super) struct Guess {
+pub(crate) struct Guess {
     channel: Channel,
     awaited: Vec<(usize, PendingText)>,
     browser: Browser,

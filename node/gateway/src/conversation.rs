@@ -2,6 +2,7 @@
 
 use std::{collections::VecDeque, time::Instant};
 
+use folklore_events::{Receipt, ReceiptScope, ReportedTurn};
 use folklore_formats::turns::Reply;
 use folklore_protocol::Outcome;
 use folklore_store::run::{MAX_STEP_TEXT_BYTES, elide};
@@ -15,12 +16,11 @@ use super::{
     metering::reply_bytes,
     rebuilt,
 };
-use crate::conversations::receipts::{Receipt, ReceiptScope, ReportedTurn};
 
 /// The responses of a conversation that `previous_response_id` can continue without a receipt.
 const MAX_STORED_RESPONSES: usize = 16;
 
-pub(super) struct Conversation {
+pub(crate) struct Conversation {
     pub labels: Labels,
     pub history: History,
     pub channel: Channel,
@@ -66,7 +66,7 @@ pub(super) struct Conversation {
 }
 
 /// A response that the server keeps with its history.
-pub(super) struct StoredResponse {
+pub(crate) struct StoredResponse {
     pub id: String,
     /// The number of turns before it.
     pub turns: usize,
@@ -76,7 +76,7 @@ pub(super) struct StoredResponse {
 }
 
 /// Cuts a text to the length that a step keeps.
-pub(super) fn shortened(text: &str) -> String {
+pub(crate) fn shortened(text: &str) -> String {
     elide(text, MAX_STEP_TEXT_BYTES)
 }
 

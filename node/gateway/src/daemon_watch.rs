@@ -5,16 +5,14 @@
 
 use std::{path::PathBuf, time::Duration};
 
+use folklore_client::{Client, DaemonCallError};
+use folklore_pacing::Pacer;
 use parking_lot::Mutex;
 use reqwest::StatusCode;
 use serde::{Serialize, de::IgnoredAny};
 use tokio::time::{Instant, timeout};
 
 use super::own_token::OwnToken;
-use crate::{
-    activity::Pacer,
-    interfaces::client::{Client, DaemonCallError},
-};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(30);
@@ -28,7 +26,7 @@ const INSPECTION: &str = "peers";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum DaemonState {
+pub(crate) enum DaemonState {
     Ready,
     /// It answers, but fails its readiness probe.
     NotReady,
@@ -37,11 +35,11 @@ pub(super) enum DaemonState {
     Unreachable,
 }
 
-pub(crate) struct DaemonWatch {
+pub struct DaemonWatch {
     home: PathBuf,
     /// `None` for the home's daemon.
     remote: Option<Client>,
-    pub(super) token: OwnToken,
+    pub(crate) token: OwnToken,
     state: Mutex<DaemonState>,
     probed: Mutex<Option<Instant>>,
 }
@@ -52,7 +50,7 @@ impl DaemonWatch {
     }
 
     /// The state for a probe of the gateway.
-    pub(super) async fn probe(&self) -> DaemonState {
+    pub(crate) async fn probe(&self) -> DaemonState {
         let may_be_stale = self.may_sleep();
         *self.probed.lock() = Some(Instant::now());
         if may_be_stale && timeout(FIRST_PROBE_WAIT, self.refresh()).await.is_err() {
@@ -68,7 +66,7 @@ impl DaemonWatch {
     }
 
     /// Never returns.
-    pub(super) async fn run(&self) {
+    pub(crate) async fn run(&self) {
         let mut pacer = Pacer::new(POLL_INTERVAL);
         loop {
             pacer.next_round(if self.may_sleep() { IDLE_POLL_INTERVAL } else { POLL_INTERVAL }).await;
@@ -91,7 +89,7 @@ impl DaemonWatch {
     }
 
     /// Whether `secret` may read the daemon's metrics. `None` if the daemon does not say.
-    pub(super) async fn may_inspect(&self, secret: &str) -> Option<bool> {
+    pub(crate) async fn may_inspect(&self, secret: &str) -> Option<bool> {
         let client = self.client()?;
         // The token in daemon.json is valid only on this machine.
         if self.remote.is_none() && blake3::hash(secret.as_bytes()) == blake3::hash(client.token().as_bytes()) {

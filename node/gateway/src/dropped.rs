@@ -1,17 +1,18 @@
 //! Follows an agent that leaves a failed call out of its history, and sends only its error in the user's role.
 
-use super::history::{Mark, hash};
+use super::history::Mark;
+use folklore_events::hash;
 use folklore_formats::turns::ToolResult;
 
 /// The last text of a request.
 #[derive(Clone, Copy)]
-pub(super) struct LastText {
+pub(crate) struct LastText {
     bytes: usize,
     hash: Mark,
 }
 
 /// A call that the next request may leave out.
-pub(super) struct OpenCall {
+pub(crate) struct OpenCall {
     pub before: LastText,
     pub action: String,
 }

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use folklore_api::{ApiResult, Grade};
+use folklore_events::{ConversationEnded, FoundReceipt, KeyedReceipt, Receipt};
 use folklore_protocol::Outcome;
 use tokio::{sync::oneshot, time::Instant};
 
@@ -13,14 +15,6 @@ use super::{
     labels::Labels,
     table::Table,
     tracker::{RECEIPT_WAIT, Tracker},
-};
-use crate::{
-    api::{ApiResult, Grade},
-    conversations::{
-        ConversationEnded,
-        batch::KeyedReceipt,
-        receipts::{FoundReceipt, Receipt},
-    },
 };
 
 /// Beyond this, the conversations that were idle longest leave the gateway's memory.
@@ -245,7 +239,7 @@ fn conversations_of_run<'a>(table: &'a Table, labels: &'a Labels) -> Vec<&'a Con
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::interfaces::gateway::testing::{conversation, labels};
+    use crate::testing::{conversation, labels};
 
     #[test]
     fn the_end_of_a_run_leaves_earlier_outcomes_and_other_runs_alone() {

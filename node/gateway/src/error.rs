@@ -5,17 +5,16 @@ use axum::{
     http::{HeaderValue, StatusCode, header},
     response::{IntoResponse, Response},
 };
+use folklore_api::ApiError;
 use serde_json::json;
 
-use crate::api::ApiError;
-
 /// For both the response and the log, because clients show only the status of a failed handshake.
-pub(super) const NO_WEBSOCKETS: &str = "WebSockets are not proxied: use HTTP. OpenAI's libraries do not switch by \
+pub(crate) const NO_WEBSOCKETS: &str = "WebSockets are not proxied: use HTTP. OpenAI's libraries do not switch by \
     themselves: call responses.create() instead of responses.connect(), or set use_responses_websocket=False in the \
     Agents SDK. A realtime client must connect to its provider directly";
 
 #[derive(Debug, thiserror::Error)]
-pub(super) enum GatewayError {
+pub(crate) enum GatewayError {
     #[error("no token: put one from 'folklore token create' into the base URL (/token/TOKEN/v1) or Folklore-Token")]
     NoToken,
     #[error("the token is unknown or revoked, or may not write to the gateway's bank")]
@@ -87,4 +86,4 @@ impl IntoResponse for GatewayError {
 }
 
 /// The daemon did not answer in time.
-pub(super) struct NoAnswer;
+pub(crate) struct NoAnswer;

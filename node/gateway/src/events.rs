@@ -1,20 +1,13 @@
 //! The events of a conversation on their way to the daemon, and the order in which they must arrive.
 
+use folklore_api::{Approver, Grade};
+use folklore_events::{Event, EventKind, EventReply, FoundReceipt, KeyedReceipt, Origin, ReceiptScope, RunToJoin};
+use folklore_privacy::GATEWAY_AGENT;
 use folklore_protocol::Outcome;
 use tokio::{sync::oneshot, time::Instant};
 
-use crate::{
-    api::{Approver, Grade},
-    conversations::{
-        Event, EventKind, EventReply, Origin,
-        batch::{KeyedReceipt, RunToJoin},
-        receipts::{FoundReceipt, ReceiptScope},
-    },
-    privacy::sanitize::GATEWAY_AGENT,
-};
-
 /// Orders one conversation's batches, each of which waits for the one before.
-pub(super) struct Channel {
+pub(crate) struct Channel {
     pub origin: Origin,
     /// Set for each conversation of a named run but the first. They share the run's session, and get lessons apart.
     pub subagent: Option<String>,
@@ -28,7 +21,7 @@ pub(super) struct Channel {
 ///
 /// An event's id depends only on the conversation's turns, so that the daemon records it once, however many replicas
 /// report it.
-pub(super) struct Batch {
+pub(crate) struct Batch {
     pub origin: Origin,
     subagent: Option<String>,
     /// Each event, with the sender for its reply if the request waits for that.
@@ -54,7 +47,7 @@ pub(super) struct Batch {
 }
 
 /// How a run ended.
-pub(super) struct Conclusion {
+pub(crate) struct Conclusion {
     pub outcome: Option<Outcome>,
     pub answer: Option<String>,
     /// All that `POST /folklore/end` has said.
@@ -64,10 +57,10 @@ pub(super) struct Conclusion {
 }
 
 /// The daemon's reply to an event, which may have text for the model. It closes if the daemon gives none.
-pub(super) type PendingText = oneshot::Receiver<EventReply>;
+pub(crate) type PendingText = oneshot::Receiver<EventReply>;
 
-/// The daemon's answer to a [guess](super::continuation).
-pub(super) struct Verdict {
+/// The daemon's answer to a [guess](crate::continuation).
+pub(crate) struct Verdict {
     pub found: Option<FoundReceipt>,
     /// Whether the events belong to the conversation of that receipt.
     pub is_confirmed: bool,

@@ -2,7 +2,12 @@
 
 use std::{sync::Arc, time::Instant};
 
-use folklore_formats::turns::{Reply, ToolResult};
+use folklore_client::ModelContext;
+use folklore_events::{AddedText, Leading, MAX_CALL_BYTES, MAX_CALLS, ModelReply, Receipt, ReportedTurn, placement};
+use folklore_formats::{
+    turns::{Reply, ToolResult},
+    usage::UsageByModel,
+};
 use folklore_store::run::elide;
 use serde_json::Value;
 use tokio::sync::oneshot;
@@ -27,16 +32,8 @@ use super::{
     standby::Agent,
     tracker::{RECEIPT_WAIT, Tracker},
 };
-use crate::{
-    api::UsageByModel,
-    conversations::{
-        placement,
-        receipts::{AddedText, Leading, MAX_CALL_BYTES, MAX_CALLS, ModelReply, Receipt, ReportedTurn},
-    },
-    interfaces::hooks::ModelContext,
-};
 
-pub(super) struct Exchange {
+pub(crate) struct Exchange {
     tracker: Arc<Tracker>,
     /// The table's ids of the conversation and of this request.
     conversation: u64,
@@ -471,7 +468,7 @@ impl Tracker {
 }
 
 /// Notes the reply of a background response, which any gateway may have started.
-pub(super) async fn polled(
+pub(crate) async fn polled(
     tracker: Arc<Tracker>,
     labels: Labels,
     id: String,

@@ -21,9 +21,8 @@ use super::{
     tracker::{RECEIPT_WAIT, Tracker},
     traffic::Unread,
 };
+use folklore_events::{FoundReceipt, MAX_KEYS};
 use folklore_formats::turns::{Reply, Turn};
-
-use crate::conversations::receipts::{FoundReceipt, MAX_KEYS};
 
 /// Beyond this, the conversations that were idle longest leave the gateway's memory.
 const MAX_CONVERSATIONS: usize = 8_192;
@@ -33,7 +32,7 @@ const MAX_AGENT_PROMPTS: usize = 4_096;
 
 /// What the gateway does with a call.
 #[derive(Default)]
-pub(super) struct Treatment {
+pub(crate) struct Treatment {
     pub additions: Vec<(Spot, Arc<str>)>,
     /// `None` if the reply is of no interest.
     pub exchange: Option<Exchange>,
@@ -67,7 +66,7 @@ impl Treatment {
 }
 
 /// A call that passes as it is.
-pub(super) struct Unfollowed {
+pub(crate) struct Unfollowed {
     pub reason: Unread,
     /// The call has signed thinking and may lack text that was added to earlier turns, so the provider may refuse it.
     pub may_be_refused: bool,

@@ -3,14 +3,14 @@
 use serde_json::{Value, json};
 
 /// The fields in which clients put a function's whole result.
-pub(super) const RESULT_FIELDS: [&str; 5] = ["error", "output", "result", "content", "return_value"];
+pub(crate) const RESULT_FIELDS: [&str; 5] = ["error", "output", "result", "content", "return_value"];
 
 /// Gemini accepts each name in two spellings.
 fn either<'a>(value: &'a Value, camel_case: &str, snake_case: &str) -> Option<&'a Value> {
     value.get(camel_case).or(value.get(snake_case)).filter(|inner| inner.is_object())
 }
 
-pub(super) fn message(content: &Value) -> Value {
+pub(crate) fn message(content: &Value) -> Value {
     let role = if content["role"] == "model" { "assistant" } else { "user" };
     let parts = content["parts"].as_array().map_or(std::slice::from_ref(&content["parts"]), Vec::as_slice);
     json!({"role": role, "content": parts.iter().map(part).collect::<Vec<_>>()})
@@ -32,7 +32,7 @@ fn part(part: &Value) -> Value {
 }
 
 /// The result of a call whose function has returned `response`.
-pub(super) fn result(response: &Value) -> Value {
+pub(crate) fn result(response: &Value) -> Value {
     let is_error = response.get("error").is_some_and(|error| !error.is_null() && error != "" && error != false);
     let is_wrapper = response.as_object().is_some_and(|fields| fields.len() == 1);
     let content = match RESULT_FIELDS.iter().find_map(|name| response.get(name)) {
@@ -43,7 +43,7 @@ pub(super) fn result(response: &Value) -> Value {
 }
 
 /// Adds the parts of a streamed chunk to those so far. A text continues the text before it.
-pub(super) fn extend(parts: &mut Vec<Value>, chunk: &Value) {
+pub(crate) fn extend(parts: &mut Vec<Value>, chunk: &Value) {
     for new in chunk["parts"].as_array().into_iter().flatten().filter(|part| part["thought"] != true) {
         match (parts.last_mut().and_then(|last| last.get_mut("text")), new["text"].as_str()) {
             (Some(Value::String(text)), Some(more)) => text.push_str(more),

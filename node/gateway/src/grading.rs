@@ -7,14 +7,12 @@ use axum::{
     body::Body,
     response::{IntoResponse, Response},
 };
+use folklore_api::{ErrorCode, Grade, GradeRequest, Graded, is_about_correction, is_about_run};
+use folklore_events::{GatewayCall, GatewayReply, RunTag};
+use folklore_pacing::timing;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::{body, error::GatewayError, labels::Labels, tracker::Tracker};
-use crate::{
-    api::{ErrorCode, Grade, GradeRequest, Graded, is_about_correction, is_about_run},
-    conversations::gateways::{GatewayCall, GatewayReply, RunTag},
-    timing,
-};
 
 /// How long a grade waits for a daemon that restarts. The libraries wait 10 s for the reply.
 const PATIENCE: Duration = Duration::from_secs(8);

@@ -2,23 +2,22 @@
 
 use std::collections::{BTreeMap, HashSet};
 
+use folklore_client::ModelContext;
+use folklore_events::{FoundReceipt, hash};
 use folklore_formats::turns::{Reply, Turn};
-
-pub(super) use crate::conversations::receipts::hash;
-use crate::{conversations::receipts::FoundReceipt, interfaces::hooks::ModelContext};
 
 /// A call id or an answer of this length does not occur in two conversations by chance.
 const DISTINCT_ID_BYTES: usize = 16;
 const DISTINCT_TEXT_BYTES: usize = 200;
 
 /// The hash of a turn's content. Spelling, cache marks and reasoning do not count.
-pub(super) type Mark = u64;
+pub(crate) type Mark = u64;
 
-pub(super) fn mark_of_signature(signature: &str) -> Mark {
+pub(crate) fn mark_of_signature(signature: &str) -> Mark {
     hash("signature", [signature])
 }
 
-pub(super) fn mark_of_item(reply: &Reply) -> Option<Mark> {
+pub(crate) fn mark_of_item(reply: &Reply) -> Option<Mark> {
     reply.item_id.as_deref().filter(|id| id.len() >= DISTINCT_ID_BYTES).map(|id| hash("item", [id]))
 }
 
@@ -29,7 +28,7 @@ fn extended(chain: Mark, turn: Mark) -> Mark {
 
 /// What identifies a reply.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct ReplyOutline {
+pub(crate) struct ReplyOutline {
     pub at: usize,
     pub mark: Mark,
     /// The hash of all turns before it.
@@ -69,7 +68,7 @@ impl ReplyOutline {
 
 /// The hashes of a request's turns.
 #[derive(Clone, Default)]
-pub(super) struct Outline {
+pub(crate) struct Outline {
     pub marks: Vec<Mark>,
     /// For each turn, the hash of all turns up to and including it.
     pub chains: Vec<Mark>,
@@ -145,7 +144,7 @@ impl Outline {
 
 /// How a request relates to a conversation, from the weakest evidence to the strongest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Relation {
+pub(crate) enum Relation {
     /// It shares earlier turns and then differs, so it begins a conversation of its own.
     Branch,
     /// It extends the latest request with turns left out, and its reply is not the one that was seen.
@@ -164,7 +163,7 @@ pub(super) enum Relation {
 
 /// The state of a conversation's latest request.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) enum RequestState {
+pub(crate) enum RequestState {
     #[default]
     InFlight,
     Failed,
@@ -172,11 +171,11 @@ pub(super) enum RequestState {
 }
 
 /// The texts that were added to a request, by the position of their turn.
-pub(super) type Additions = BTreeMap<usize, Vec<ModelContext>>;
+pub(crate) type Additions = BTreeMap<usize, Vec<ModelContext>>;
 
 /// The turns of a conversation's latest request, with the text that was added to them.
 #[derive(Default)]
-pub(super) struct History {
+pub(crate) struct History {
     pub marks: Vec<Mark>,
     pub additions: Additions,
     pub state: RequestState,
@@ -186,7 +185,7 @@ pub(super) struct History {
     pub signature: Option<Mark>,
     /// Whether some thinking may have been signed after added text that `additions` lacks.
     pub may_lack_text: bool,
-    /// The signature of the last reply whose thinking is [left out](super::thinking).
+    /// The signature of the last reply whose thinking is [left out](crate::thinking).
     pub refused_thinking: Option<Mark>,
 }
 
@@ -311,11 +310,10 @@ fn is_subsequence(part: &[Mark], whole: &[Mark]) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use folklore_events::{AddedText, Receipt};
+
     use super::{Relation::*, *};
-    use crate::{
-        conversations::receipts::{AddedText, Receipt},
-        interfaces::gateway::testing::{additions, history, outline},
-    };
+    use crate::testing::{additions, history, outline};
 
     #[test]
     fn a_request_is_related_to_a_conversation_by_its_turns() {

@@ -2,12 +2,13 @@
 
 use std::collections::{HashMap, HashSet};
 
+use folklore_events::hash;
 use folklore_formats::turns::{self, Reply, ToolResult, Turn};
 use serde_json::{Value, json};
 
 use super::{
     compaction,
-    history::{Mark, Outline, hash},
+    history::{Mark, Outline},
 };
 
 /// The calls that a client never answers. Any other call is hosted if its result is in the same response.
@@ -23,7 +24,7 @@ const HOSTED_CALLS: [&str; 7] = [
 
 /// The output items of a response, or the blocks of its message.
 #[derive(Default)]
-pub(super) struct Output(pub Vec<Value>);
+pub(crate) struct Output(pub Vec<Value>);
 
 impl Output {
     pub fn has_program_calls(&self) -> bool {
@@ -81,7 +82,7 @@ impl Output {
 }
 
 /// The id in a call or its result, if the model's program has made the call, and so reads the result.
-pub(super) fn program_call_id(item: &Value) -> Option<&str> {
+pub(crate) fn program_call_id(item: &Value) -> Option<&str> {
     (item["caller"]["type"].as_str()? != "direct").then(|| call_id(item))
 }
 

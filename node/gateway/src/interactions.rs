@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::gemini;
 
 /// An element of a request's `input`, which is a step or a part of a prompt.
-pub(super) fn message(step: &Value) -> Value {
+pub(crate) fn message(step: &Value) -> Value {
     match step["type"].as_str().unwrap_or_default() {
         "user_input" => json!({"role": "user", "content": step["content"]}),
         "text" | "image" | "audio" | "video" | "document" => json!({"role": "user", "content": step["text"]}),
@@ -27,7 +27,7 @@ pub(super) fn message(step: &Value) -> Value {
 }
 
 /// The reply in an interaction's steps. An interaction that is fetched later also lists its input.
-pub(super) fn reply(steps: &[Value]) -> Reply {
+pub(crate) fn reply(steps: &[Value]) -> Reply {
     let is_input = |step: &Value| step["type"] == "user_input" || step["type"] == "function_result";
     let output = steps.rsplit(is_input).next().unwrap_or_default();
     Reply::of(&output.iter().map(message).collect::<Vec<_>>())

@@ -1,20 +1,21 @@
 //! The keys under which the daemon keeps a reply's receipt.
 
+use folklore_events::{MAX_KEYS, Receipt, hash};
+
 use super::{
-    history::{Mark, Outline, ReplyOutline, hash},
+    history::{Mark, Outline, ReplyOutline},
     labels::Labels,
 };
-use crate::conversations::receipts::{MAX_KEYS, Receipt};
 
 /// A key in a request, and the reply that it stands for.
 #[derive(Clone, Copy)]
-pub(super) struct ReplyKey {
+pub(crate) struct ReplyKey {
     pub key: u64,
     pub at: usize,
 }
 
 /// Derives the keys of one caller.
-pub(super) struct Keys<'a>(pub &'a Labels);
+pub(crate) struct Keys<'a>(pub &'a Labels);
 
 impl Keys<'_> {
     /// Only the conversation's client knows a signature, so this key does not depend on the token, which may change.

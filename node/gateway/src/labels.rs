@@ -1,17 +1,19 @@
 //! The optional `Folklore-` request headers.
 
 use axum::http::HeaderMap;
+use folklore_api::parse_outcome;
+use folklore_events::hash;
 use folklore_protocol::Outcome;
+use folklore_scope::environment;
 
-use super::{error::GatewayError, headers::take_header, history::hash, rejections::Rejections};
-use crate::{api::parse_outcome, environment};
+use super::{error::GatewayError, headers::take_header, rejections::Rejections};
 
 const MAX_NAME_BYTES: usize = 200;
 /// The libraries of OpenAI and Anthropic set this header, which is forwarded.
 const RETRY_COUNT: &str = "x-stainless-retry-count";
 
 #[derive(Debug, Clone)]
-pub(super) struct Labels {
+pub(crate) struct Labels {
     pub run: Option<String>,
     pub project: Option<String>,
     /// The daemon checks and repairs it, so that a framework's own name for an agent never fails a request.

@@ -32,6 +32,8 @@
 //!    through the receipt.
 //! 5. A grader posts to `/folklore/end`. [`grading`] waits until the daemon has every step, and hands it the grade.
 
+#![allow(missing_docs, reason = "the crate is internal, and a comment must say more than a name does")]
+
 mod access;
 mod additions;
 mod agenda;
@@ -84,6 +86,7 @@ mod scripts;
 mod settings;
 mod splice;
 mod standby;
+mod system_messages;
 mod table;
 #[cfg(test)]
 mod testing;
@@ -94,6 +97,6 @@ mod traffic;
 mod untried_marks;
 mod upstream;
 
-pub(crate) use self::{
+pub use self::{
     daemon_watch::DaemonWatch, own_token::OwnToken, proxy::serve, settings::GatewayOptions, upstream::Upstream,
 };

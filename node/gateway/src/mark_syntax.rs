@@ -5,7 +5,7 @@ use memchr::memmem;
 use super::api::Api;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum MarkKind {
+pub(crate) enum MarkKind {
     /// Anthropic's, which routers also take in Chat Completions.
     CacheControl,
     /// Bedrock's. It is a block of its own.
@@ -47,7 +47,7 @@ impl MarkKind {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct CacheMark {
+pub(crate) struct CacheMark {
     pub kind: MarkKind,
     pub is_long: bool,
     /// Whether the client sets no marks, so that the server may not know them.

@@ -18,7 +18,7 @@ const MAX_AGE: Duration = Duration::from_secs(120);
 
 /// The entries, oldest first.
 #[derive(Default)]
-pub(super) struct MessageCache(Mutex<Vec<CachedRequest>>);
+pub(crate) struct MessageCache(Mutex<Vec<CachedRequest>>);
 
 struct CachedRequest {
     api: Api,

@@ -2,6 +2,7 @@
 
 use std::ops::{Deref, Range};
 
+use folklore_api::without_surrogates;
 use folklore_formats::turns::{self, Turn};
 use serde_json::{Value, json, value::RawValue};
 
@@ -15,10 +16,9 @@ use super::{
     scan::Scanner,
     thinking,
 };
-use crate::api::json::without_surrogates;
 
 /// The first message has the system prompt, in the APIs that keep that apart.
-pub(super) struct Messages {
+pub(crate) struct Messages {
     decoded: Vec<Value>,
     /// The offset in the body at which the list's elements begin. 0 if there is one message and no list.
     pub start: usize,
@@ -33,7 +33,7 @@ pub(super) struct Messages {
 }
 
 /// A message as JSON.
-pub(super) struct MessageJson {
+pub(crate) struct MessageJson {
     /// Relative to [`Messages::start`].
     pub span: Range<usize>,
     /// The JSON values in the messages up to and including this one.
@@ -144,6 +144,6 @@ impl Messages {
     }
 }
 
-pub(super) fn decode(raw: &RawValue) -> Option<Value> {
+pub(crate) fn decode(raw: &RawValue) -> Option<Value> {
     serde_json::from_str(raw.get()).or_else(|_| serde_json::from_str(&without_surrogates(raw.get()))).ok()
 }

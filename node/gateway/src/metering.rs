@@ -2,16 +2,17 @@
 
 use std::time::Instant;
 
-use folklore_formats::turns::{Reply, Turn};
-
-use super::{call::Call, history::hash};
-use crate::{
-    api::{ModelTurn, TimeMs, TokenUsage, UsageByModel},
-    conversations::receipts::ReportedTurn,
+use folklore_api::{ModelTurn, TimeMs};
+use folklore_events::{ReportedTurn, hash};
+use folklore_formats::{
+    turns::{Reply, Turn},
+    usage::{TokenUsage, UsageByModel},
 };
 
+use super::call::Call;
+
 /// One call, from the arrival of its request.
-pub(super) struct TurnMeter {
+pub(crate) struct TurnMeter {
     id: u64,
     began: TimeMs,
     started: Instant,
@@ -89,7 +90,7 @@ impl TurnMeter {
 }
 
 /// Completes the turn of a background response, whose result has just been fetched.
-pub(super) fn polled_turn(response_id: &str, tokens: UsageByModel) -> ReportedTurn {
+pub(crate) fn polled_turn(response_id: &str, tokens: UsageByModel) -> ReportedTurn {
     let turn = ModelTurn { after_step: 0, began: TimeMs::now(), duration_ms: Some(0), tokens };
     ReportedTurn { id: background_id(response_id), turn }
 }
@@ -106,6 +107,6 @@ fn turn_bytes(turn: &Turn) -> usize {
     }
 }
 
-pub(super) fn reply_bytes(reply: &Reply) -> usize {
+pub(crate) fn reply_bytes(reply: &Reply) -> usize {
     reply.text.len() + reply.calls.iter().map(|(_, action)| action.len()).sum::<usize>()
 }

@@ -11,6 +11,7 @@ use axum::{
     http::{StatusCode, header},
     response::{IntoResponse, Response},
 };
+use folklore_listener::to_prometheus_text;
 use hyper::body::{Frame, SizeHint};
 use prometheus_client::{
     encoding::text,
@@ -25,14 +26,13 @@ use prometheus_client::{
 use serde_json::json;
 
 use super::{daemon_watch::DaemonState, traffic::Counts};
-use crate::stats::metrics::to_prometheus_text;
 
 const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
 /// Counters with one label.
 type Counters = Family<[(&'static str, String); 1], Counter>;
 
-pub(super) struct Metrics {
+pub(crate) struct Metrics {
     open_requests: Gauge,
     responses: Counters,
     response_seconds: Histogram,

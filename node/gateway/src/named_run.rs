@@ -2,12 +2,9 @@
 //!
 //! They share one session, so the run has one grade, one group in each trial and one set of model jobs.
 
+use folklore_events::{MAX_KEYS, Placement, Receipt, RunToJoin};
+
 use super::{call::Call, conversation::Conversation, events::Channel, keys::Keys, tracker::Tracker};
-use crate::conversations::{
-    batch::RunToJoin,
-    placement::Placement,
-    receipts::{MAX_KEYS, Receipt},
-};
 
 /// The keys of replies that each message of a provisional conversation carries.
 const MAX_REPLY_KEYS: usize = 32;

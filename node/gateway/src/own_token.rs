@@ -2,18 +2,15 @@
 
 use std::{collections::HashSet, sync::Arc};
 
+use folklore_api::ApiResult;
+use folklore_client::{Remote, RotatingToken, remote};
+use folklore_config::TokenFile;
 use parking_lot::{Mutex, RwLock};
-
-use crate::{
-    api::ApiResult,
-    config::TokenFile,
-    interfaces::client::remote::{self, Remote, RotatingToken},
-};
 
 /// Stands for every secret of the token file. No request can present it, because it has a line break.
 const FILE_CALLER: &str = "token file\n";
 
-pub(crate) struct OwnToken {
+pub struct OwnToken {
     source: Source,
     /// The secrets that the daemon refused when it was last asked.
     refused: Mutex<HashSet<blake3::Hash>>,
@@ -46,7 +43,7 @@ impl OwnToken {
     }
 
     /// The newest is last.
-    pub(super) fn secrets(&self) -> Vec<String> {
+    pub(crate) fn secrets(&self) -> Vec<String> {
         match &self.source {
             Source::None => Vec::new(),
             Source::Variable(secret) => vec![secret.clone()],
@@ -54,7 +51,7 @@ impl OwnToken {
         }
     }
 
-    pub(super) async fn reload(&self) {
+    pub(crate) async fn reload(&self) {
         let Source::File(file, _) = &self.source else { return };
         let file = file.clone();
         if tokio::task::spawn_blocking(move || file.reload()).await.unwrap_or(false) {
@@ -63,14 +60,14 @@ impl OwnToken {
     }
 
     /// Has the gateway's calls to the daemon present `secret`.
-    pub(super) fn select(&self, secret: String) {
+    pub(crate) fn select(&self, secret: String) {
         if let Source::File(_, token) = &self.source {
             *token.secret.write() = secret;
         }
     }
 
     /// Remembers the daemon's verdict, so that an outage does not revive a revoked secret.
-    pub(super) fn note_verdict(&self, secret: &str, is_accepted: bool) {
+    pub(crate) fn note_verdict(&self, secret: &str, is_accepted: bool) {
         let hash = blake3::hash(secret.as_bytes());
         if is_accepted {
             self.refused.lock().remove(&hash);
@@ -80,12 +77,12 @@ impl OwnToken {
     }
 
     /// Whether a caller with `secret` may pass while the daemon does not answer.
-    pub(super) fn vouches_for(&self, secret: &str) -> bool {
+    pub(crate) fn vouches_for(&self, secret: &str) -> bool {
         self.has(secret) && !self.refused.lock().contains(&blake3::hash(secret.as_bytes()))
     }
 
     /// What tells the holder of `secret` from other callers. A run thus stays whole through a rotation.
-    pub(super) fn caller<'a>(&self, secret: &'a str) -> &'a str {
+    pub(crate) fn caller<'a>(&self, secret: &'a str) -> &'a str {
         if matches!(self.source, Source::File(..)) && self.has(secret) { FILE_CALLER } else { secret }
     }
 

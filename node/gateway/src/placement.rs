@@ -10,17 +10,14 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_client::Relay;
+use folklore_events::{
+    FindReceipt, GatewayCall, GatewayRequest, Placement, Receipt, ReceiptScope, ReceiptSource,
+    placement::{fill, move_origin},
+};
 use parking_lot::Mutex;
 
 use super::{error::NoAnswer, table::Table};
-use crate::{
-    conversations::{
-        gateways::{GatewayCall, GatewayRequest},
-        placement::{Placement, ReceiptSource, fill, move_origin},
-        receipts::{FindReceipt, Receipt, ReceiptScope},
-    },
-    interfaces::hooks::Relay,
-};
 
 /// A placement outlasts the requests that began before it was resolved.
 const KEEP: Duration = Duration::from_secs(3600);
@@ -32,7 +29,7 @@ struct Provisional {
     used: Instant,
 }
 
-pub(super) struct Placements {
+pub(crate) struct Placements {
     relay: Arc<Relay>,
     scope: ReceiptScope,
     /// This process's name at the daemon.

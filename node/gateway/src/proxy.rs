@@ -9,6 +9,9 @@ use axum::{
     http::{HeaderMap, HeaderValue, Method, StatusCode, header, request::Parts},
     response::{IntoResponse, Response},
 };
+use folklore_client::Relay;
+use folklore_listener::ProxyListener;
+use folklore_pacing::activity;
 use folklore_store::run::elide;
 use reqwest::Url;
 use serde_json::{Value, json};
@@ -38,10 +41,6 @@ use super::{
     traffic::{Traffic, Unread},
     untried_marks::UntriedMarks,
     upstream::Upstream,
-};
-use crate::{
-    activity,
-    interfaces::{hooks::Relay, http::ProxyListener},
 };
 
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
@@ -85,7 +84,7 @@ impl From<Body> for Outgoing {
 }
 
 /// Serves until `stop` is cancelled and the open requests have finished, and then ends the open runs.
-pub(crate) async fn serve(
+pub async fn serve(
     listener: ProxyListener,
     upstream: Upstream,
     relay: Relay,

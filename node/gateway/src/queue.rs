@@ -1,7 +1,7 @@
 //! Sends steps, answers and ends to the daemon, and keeps those that it does not take, in order for each run.
 //!
 //! A message is posted at once unless an earlier one of its run waits. Waiting messages are in memory, with a redacted
-//! copy on disk for the gateway's successor. The daemon [knows](crate::conversations::gateways) which runs have any.
+//! copy on disk for the gateway's successor. The daemon knows which runs have any.
 
 mod disk;
 mod message;
@@ -15,6 +15,8 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_client::{Posted, Relay};
+use folklore_events::{BatchReply, EventBatch, EventReply, GapCause, ReceiptScope, RunTag};
 use parking_lot::Mutex;
 use tokio::{
     sync::Notify,
@@ -22,21 +24,12 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-pub(super) use self::message::Message;
+pub(crate) use self::message::Message;
 use self::{
     disk::{Disk, Unsaved},
     message::QueuedMessage,
 };
 use super::{error::GatewayError, placement::Placements, standby::StandbyBriefings};
-use crate::{
-    conversations::{
-        EventReply,
-        batch::{BatchReply, EventBatch},
-        gateways::{GapCause, RunTag},
-        receipts::ReceiptScope,
-    },
-    interfaces::hooks::{Posted, Relay},
-};
 
 /// The text that may wait for the daemon. Further messages are dropped.
 const MAX_BYTES: usize = 128 * 1024 * 1024;
@@ -46,7 +39,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 /// A message that the daemon has not taken by then counts as waiting in memory.
 const SLOW_POST: Duration = Duration::from_secs(1);
 
-pub(super) struct Queue {
+pub(crate) struct Queue {
     /// This process's name at the daemon.
     pub id: u64,
     relay: Arc<Relay>,
@@ -89,7 +82,7 @@ struct Waiting {
 }
 
 /// Holds back a run's grade while a task has messages that it has not sent yet.
-pub(super) struct Expected {
+pub(crate) struct Expected {
     queue: Arc<Queue>,
     run: RunTag,
 }

@@ -8,15 +8,12 @@ use std::{
 };
 
 use super::{
-    history::{Mark, hash},
+    history::Mark,
     reply_form::{ReplyForm, first_action},
 };
+use folklore_api::single_spaced;
+use folklore_events::{PromptParts, errors, hash};
 use folklore_formats::turns::Reply;
-
-use crate::{
-    api::text::single_spaced,
-    prompts::{self, PromptParts},
-};
 
 /// A shorter text, or a single word, occurs in another prompt by chance.
 const MIN_QUOTE_BYTES: usize = 6;
@@ -24,7 +21,7 @@ const MAX_QUOTES: usize = 8;
 const MAX_ACTION_BYTES: usize = 8 * 1024;
 
 /// The only prompt of a request.
-pub(super) struct Prompt {
+pub(crate) struct Prompt {
     /// The mark of its turn.
     pub mark: Mark,
     /// The hashes of the system prompt and of the first line, which stay the same from step to step.
@@ -53,7 +50,7 @@ struct Quote {
 }
 
 /// A prompt, and the reply to it.
-pub(super) struct Step {
+pub(crate) struct Step {
     pub prompt: Arc<Prompt>,
     /// The reply, with the action as its only call.
     pub reply: Reply,
@@ -69,7 +66,7 @@ pub(super) struct Step {
 
 /// How surely a prompt follows a step, from the weakest evidence to the strongest.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Link {
+pub(crate) enum Link {
     SameRunName,
     /// It has the goal and the earlier history, so the program has rejected the step's reply.
     SameHistory,
@@ -92,7 +89,7 @@ impl Prompt {
         Self {
             mark,
             frame: Frame { system_prompt: hash("system", [system_prompt]), first_line: hash("line", [first.as_str()]) },
-            goal: prompts::goal(&parts.rest).and_then(|goal| lines(&goal).next().map(single_spaced)),
+            goal: folklore_events::goal(&parts.rest).and_then(|goal| lines(&goal).next().map(single_spaced)),
             lines: lines(&parts.rest).map(|line| hash("line", [line])).collect(),
             text: single_spaced(&parts.rest),
             parts,
@@ -190,7 +187,7 @@ impl Step {
         let new_set: HashSet<&str> = new.iter().copied().collect();
         // Two errors in a row have most of their lines in common.
         let is_current = |error: &&str| self.repeats_action || lines(error).any(|line| new_set.contains(line));
-        let error = if next.has_page() { prompts::errors(&next.parts.rest).find(is_current) } else { None };
+        let error = if next.has_page() { errors(&next.parts.rest).find(is_current) } else { None };
         let action = single_spaced(self.action());
         let known: HashSet<&str> = lines(&self.reply.text).chain(error.into_iter().flat_map(lines)).collect();
         new.retain(|line| !known.contains(line) && (action.is_empty() || !single_spaced(line).ends_with(&action)));
@@ -221,7 +218,7 @@ fn is_bookkeeping(line: &str, earlier_tags: &HashSet<&str>) -> bool {
 }
 
 /// The reply with `action` as its only call.
-pub(super) fn with_action(mut reply: Reply, action: String) -> Reply {
+pub(crate) fn with_action(mut reply: Reply, action: String) -> Reply {
     reply.calls = vec![(String::new(), action)];
     reply
 }

@@ -1,4 +1,4 @@
-//! Saves and finds [receipts](crate::conversations::receipts) at the daemon.
+//! Saves and finds receipts at the daemon.
 
 use std::{
     sync::{
@@ -8,6 +8,9 @@ use std::{
     time::Duration,
 };
 
+use folklore_client::Relay;
+use folklore_events::{FindReceipt, FoundReceipt, Receipt, ReceiptScope, ReportedTurn, RunTag, SaveReceipt};
+use folklore_pacing::timing;
 use parking_lot::Mutex;
 use tokio::{
     sync::{Semaphore, oneshot},
@@ -21,14 +24,6 @@ use super::{
     queue::{Message, Queue},
     recorder::Recorder,
 };
-use crate::{
-    conversations::{
-        gateways::RunTag,
-        receipts::{FindReceipt, FoundReceipt, Receipt, ReceiptScope, ReportedTurn, SaveReceipt},
-    },
-    interfaces::hooks::Relay,
-    timing,
-};
 
 /// Concurrent calls to the daemon.
 const MAX_CALLS: usize = 64;
@@ -37,7 +32,7 @@ const MAX_WAITING: usize = 16_384;
 /// How long a receipt waits for the counts that follow its reply. They usually do so at once.
 const USAGE_WAIT: Duration = Duration::from_millis(500);
 
-pub(super) struct Receipts {
+pub(crate) struct Receipts {
     relay: Arc<Relay>,
     scope: ReceiptScope,
     calls: Semaphore,
@@ -51,10 +46,10 @@ pub(super) struct Receipts {
 }
 
 /// Closes when a receipt is saved or queued.
-pub(super) type Saving = oneshot::Receiver<()>;
+pub(crate) type Saving = oneshot::Receiver<()>;
 
 /// A receipt that waits for the provider's counts, which follow the reply. Dropping this saves it without them.
-pub(super) struct HeldReceipt {
+pub(crate) struct HeldReceipt {
     release: oneshot::Sender<Vec<ReportedTurn>>,
     saving: Saving,
 }

@@ -11,6 +11,12 @@ use std::{
     time::Duration,
 };
 
+use folklore_api::{ApiResult, TimeMs};
+use folklore_client::Relay;
+use folklore_events::{
+    BatchReply, Continuation, ConversationEnd, ConversationEnded, Event, EventBatch, EventKind, EventReply, GapCause,
+    JudgeModel, KeyedReceipt, Lookup, MAX_EVENT_BYTES, ReceiptScope, RunTag, SaveReceipt, placement::move_event,
+};
 use parking_lot::Mutex;
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, oneshot},
@@ -25,17 +31,6 @@ use super::{
     settings::GatewayOptions,
     traffic::Unread,
 };
-use crate::{
-    api::{ApiResult, TimeMs},
-    conversations::{
-        ConversationEnd, ConversationEnded, Event, EventKind, EventReply, JudgeModel, MAX_EVENT_BYTES,
-        batch::{BatchReply, Continuation, EventBatch, KeyedReceipt, Lookup},
-        gateways::{GapCause, RunTag},
-        placement::move_event,
-        receipts::{ReceiptScope, SaveReceipt},
-    },
-    interfaces::hooks::Relay,
-};
 
 /// The text that may wait for a slow daemon. Further events are dropped.
 const MAX_BACKLOG_BYTES: usize = 64 * 1024 * 1024;
@@ -48,7 +43,7 @@ const MAX_CALLS: usize = 64;
 /// Concurrent ends of runs. They are slow, and must leave room for the calls that requests wait for.
 const MAX_ENDINGS: usize = 2;
 
-pub(super) struct Recorder {
+pub(crate) struct Recorder {
     pub settings: GatewayOptions,
     pub relay: Arc<Relay>,
     pub queue: Arc<Queue>,

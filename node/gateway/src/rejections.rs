@@ -1,15 +1,15 @@
 //! The headers by which a model request says which of its tool results are an approver's rejections.
 
 use axum::http::HeaderMap;
+use folklore_api::Approver;
 use folklore_formats::turns::ToolResult;
 
 use super::{error::GatewayError, headers::take_header};
-use crate::api::Approver;
 
 const STAFF_HEADER: &str = "Folklore-Staff-Approves";
 
 #[derive(Debug, Clone)]
-pub(super) struct Rejections {
+pub(crate) struct Rejections {
     /// The ids of the calls, or the tools' names for an API whose calls have none.
     calls: Vec<String>,
     approver: Approver,

@@ -11,7 +11,7 @@ const ACTION_FIELDS: [&str; 2] = ["action", "actions"];
 const TOOL_FIELDS: [&str; 5] = ["action", "action_type", "type", "name", "tool"];
 
 #[derive(Clone)]
-pub(super) struct ReplyForm {
+pub(crate) struct ReplyForm {
     pub notes: String,
     /// One call on each line. Empty if the reply is malformed, or is an answer in prose.
     pub action: String,
@@ -45,7 +45,7 @@ impl ReplyForm {
 }
 
 /// The action of the reply's first call, or else the one that is written in its text. Empty if there is none.
-pub(super) fn first_action(reply: &Reply) -> String {
+pub(crate) fn first_action(reply: &Reply) -> String {
     match reply.calls.first() {
         Some((_, action)) => action.clone(),
         None => reply.written_action(),

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, io};
 
 use folklore_formats::{
     turns::Reply,
-    usage::{UsageReader, reasoning_bytes},
+    usage::{UsageByModel, UsageReader, reasoning_bytes},
 };
 use serde_json::{Value, json};
 
@@ -14,7 +14,6 @@ use super::{
     hosted::{self, Output},
     interactions, thinking,
 };
-use crate::api::UsageByModel;
 
 /// A longer response, or a stream with a longer event, is not read.
 const MAX_BUFFERED_BYTES: usize = 16 * 1024 * 1024;
@@ -22,7 +21,7 @@ const MAX_BUFFERED_BYTES: usize = 16 * 1024 * 1024;
 const MAX_TOTAL_BYTES: usize = 128 * 1024 * 1024;
 
 /// Something in a response that the conversation's next request may depend on.
-pub(super) enum Finding {
+pub(crate) enum Finding {
     /// The signature of the first thinking block in a stream.
     Signature(String),
     /// The server generates the reply in the background.
@@ -33,7 +32,7 @@ pub(super) enum Finding {
 
 /// How a response is divided into events.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Framing {
+pub(crate) enum Framing {
     Whole,
     /// Server-sent events or JSON lines.
     Lines,
@@ -53,7 +52,7 @@ impl Framing {
     }
 }
 
-pub(super) struct ReplyParser {
+pub(crate) struct ReplyParser {
     api: Api,
     framing: Framing,
     /// The whole body, or the incomplete last event of a stream.

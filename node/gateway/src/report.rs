@@ -2,11 +2,14 @@
 
 use std::cell::LazyCell;
 
+use folklore_api::Approver;
+use folklore_events::{EventKind, PromptParts, rejected_observation};
 use folklore_fixes::step::call_action;
 use folklore_formats::{
     steps,
     turns::{Reply, ToolResult, Turn},
 };
+use folklore_privacy::{PromptAndTools, is_local_work};
 use tokio::time::Instant;
 
 use super::{
@@ -16,19 +19,13 @@ use super::{
     reply_form::ReplyForm,
     tracker::Tracker,
 };
-use crate::{
-    api::Approver,
-    conversations::EventKind,
-    learning::rejection::rejected_observation,
-    privacy::sanitize::{PromptAndTools, is_local_work},
-    prompts::{self, PromptParts, SystemTask},
-};
+use crate::system_messages::SystemTask;
 
 /// The earlier turns that are recorded when a conversation is first seen in its middle. Learning reads no more.
 const MAX_REPLAYED_TURNS: usize = 512;
 
 /// What the daemon does not know of a conversation.
-pub(super) struct Unreported {
+pub(crate) struct Unreported {
     pub batch: Batch,
     pub browser: Option<Browser>,
     /// The position of the first turn that is new.
@@ -68,7 +65,7 @@ impl Unreported {
 }
 
 /// The events of a call, which are yet to be delivered.
-pub(super) struct Report {
+pub(crate) struct Report {
     pub batch: Batch,
     /// The replies that may have text, each with the position of the turn that would get it.
     pub awaited: Vec<(usize, PendingText)>,
@@ -76,7 +73,7 @@ pub(super) struct Report {
     pub browser: Browser,
 }
 
-pub(super) fn write(tracker: &Tracker, call: &Call<'_>, unreported: Unreported, deadline: Instant) -> Report {
+pub(crate) fn write(tracker: &Tracker, call: &Call<'_>, unreported: Unreported, deadline: Instant) -> Report {
     let Unreported {
         mut batch,
         browser,
@@ -106,7 +103,7 @@ pub(super) fn write(tracker: &Tracker, call: &Call<'_>, unreported: Unreported, 
         && let Some(text) = opening
     {
         // A browser's first page may be blank.
-        let goal = if call.ends_with_page() { prompts::goal(&text) } else { None };
+        let goal = if call.ends_with_page() { folklore_events::goal(&text) } else { None };
         let text = goal.unwrap_or_else(|| steps::user_text(&text));
         report(&mut batch, call.event_id(0), EventKind::Prompt { text }, last);
     }
@@ -279,6 +276,6 @@ impl TurnReader<'_> {
     }
 }
 
-pub(super) fn event_of_result(result: &ToolResult) -> EventKind {
+pub(crate) fn event_of_result(result: &ToolResult) -> EventKind {
     EventKind::Tool { action: call_action(&result.action), observation: result.observation() }
 }

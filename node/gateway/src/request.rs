@@ -30,7 +30,7 @@ const SCHEMA_PLACES: [(&str, &[&str]); 7] = [
 const GEMINI_SCHEMAS: &[&str] = &["responseSchema", "responseJsonSchema", "response_schema", "response_json_schema"];
 
 /// The parts of a request that identify its conversation.
-pub(super) struct ModelRequest<'a> {
+pub(crate) struct ModelRequest<'a> {
     pub api: Api,
     pub model: String,
     pub messages: Messages,
@@ -369,7 +369,7 @@ impl<'a> ModelRequest<'a> {
 }
 
 /// A message or an item, and then its parts.
-pub(super) fn with_parts(message: &Value) -> impl Iterator<Item = &Value> {
+pub(crate) fn with_parts(message: &Value) -> impl Iterator<Item = &Value> {
     iter::once(message).chain(message["content"].as_array().into_iter().flatten())
 }
 

@@ -29,7 +29,7 @@ use super::{
 };
 
 /// Withdraws the offer of Brotli, which the gateway cannot decode.
-pub(super) fn accept_readable_encodings(headers: &mut HeaderMap) {
+pub(crate) fn accept_readable_encodings(headers: &mut HeaderMap) {
     let offered = headers.get(header::ACCEPT_ENCODING).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let (brotli, others): (Vec<_>, Vec<_>) = offered.split(',').partition(|name| name.trim().starts_with("br"));
     if !brotli.is_empty()
@@ -40,7 +40,7 @@ pub(super) fn accept_readable_encodings(headers: &mut HeaderMap) {
 }
 
 /// Waits for all of a response that is not streamed. Returns it unchanged, and its text, which is empty if unreadable.
-pub(super) async fn with_text(response: Response) -> Result<(Response, String), GatewayError> {
+pub(crate) async fn with_text(response: Response) -> Result<(Response, String), GatewayError> {
     let (head, body) = response.into_parts();
     match body::receive(body).await.map_err(|_| GatewayError::IncompleteResponse)? {
         Received::Whole(bytes) => {
@@ -52,7 +52,7 @@ pub(super) async fn with_text(response: Response) -> Result<(Response, String), 
 }
 
 /// What a response belongs to.
-pub(super) enum ResponseTo {
+pub(crate) enum ResponseTo {
     Call(Api, Box<Exchange>),
     /// A response that was started in the background.
     Poll(Api, Labels),
@@ -64,7 +64,7 @@ type Pending = Arc<Mutex<Vec<BoxFuture<'static, ()>>>>;
 /// Each chunk is read before the client gets it, and the one that completes the reply waits for its receipt. So every
 /// gateway knows the reply before the client's next request arrives. If the client has asked for a stream's usage, the
 /// chunk with that waits instead.
-pub(super) fn observe(response: Response, tracker: Arc<Tracker>, response_to: ResponseTo) -> Response {
+pub(crate) fn observe(response: Response, tracker: Arc<Tracker>, response_to: ResponseTo) -> Response {
     let text = |name| response.headers().get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let (api, has_new_text) = match &response_to {
         ResponseTo::Call(api, exchange) => (*api, exchange.has_new_text),

@@ -7,7 +7,7 @@ use serde_json::{Deserializer, value::RawValue};
 
 use super::splice::span;
 
-pub(super) struct Scanner<'a> {
+pub(crate) struct Scanner<'a> {
     pub json: &'a [u8],
     pub offset: usize,
 }

@@ -6,14 +6,12 @@ use axum::{
     body::Body,
     response::{IntoResponse, Response},
 };
+use folklore_api::{ApiError, MAX_SCRIPT_BODY_BYTES, ScriptRequest};
+use folklore_scope::Environment;
 
 use super::{error::GatewayError, labels::Labels, recorder::Recorder};
-use crate::{
-    api::{ApiError, MAX_SCRIPT_BODY_BYTES, ScriptRequest},
-    environment::Environment,
-};
 
-pub(super) async fn run(recorder: &Recorder, labels: &Labels, body: Body) -> Result<Response, GatewayError> {
+pub(crate) async fn run(recorder: &Recorder, labels: &Labels, body: Body) -> Result<Response, GatewayError> {
     let bytes = axum::body::to_bytes(body, MAX_SCRIPT_BODY_BYTES).await.map_err(|_| {
         ApiError::bad_request(format!("the body is incomplete, or has more than {MAX_SCRIPT_BODY_BYTES} bytes"))
     })?;

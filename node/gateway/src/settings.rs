@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-pub(crate) struct GatewayOptions {
+pub struct GatewayOptions {
     pub bank: Option<String>,
     /// The project of requests that name none.
     pub project: String,

@@ -31,7 +31,7 @@ const MEDIA: [&str; 14] = [
 
 /// Where text can go, with its offset in the body.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Spot {
+pub(crate) struct Spot {
     offset: usize,
     kind: SpotKind,
 }
@@ -161,7 +161,7 @@ fn opening_of_text(api: Api) -> &'static str {
     }
 }
 
-pub(super) fn is_media(part: &RawValue) -> bool {
+pub(crate) fn is_media(part: &RawValue) -> bool {
     let fields = fields(part).unwrap_or_default();
     match fields.get("type") {
         Some(kind) => MEDIA.contains(&kind.get().trim_matches('"')),
@@ -170,13 +170,13 @@ pub(super) fn is_media(part: &RawValue) -> bool {
 }
 
 /// The position of `value`, which is a slice of `source`.
-pub(super) fn span(source: &[u8], value: &RawValue) -> Range<usize> {
+pub(crate) fn span(source: &[u8], value: &RawValue) -> Range<usize> {
     let start = value.get().as_ptr().addr() - source.as_ptr().addr();
     start..start + value.get().len()
 }
 
 /// `source` with `new` in place of its slice `old`.
-pub(super) fn replace(source: &[u8], old: &RawValue, new: &[u8]) -> Vec<u8> {
+pub(crate) fn replace(source: &[u8], old: &RawValue, new: &[u8]) -> Vec<u8> {
     let Range { start, end } = span(source, old);
     [&source[..start], new, &source[end..]].concat()
 }
@@ -194,29 +194,29 @@ fn returned_value(part: &RawValue) -> Option<&RawValue> {
     if part.get("type")?.get() == "\"function_result\"" { part.get("result").copied() } else { None }
 }
 
-pub(super) fn elements(value: &RawValue) -> Option<Vec<&RawValue>> {
+pub(crate) fn elements(value: &RawValue) -> Option<Vec<&RawValue>> {
     serde_json::from_str(value.get()).ok()
 }
 
-pub(super) fn fields(value: &RawValue) -> Option<BTreeMap<String, &RawValue>> {
+pub(crate) fn fields(value: &RawValue) -> Option<BTreeMap<String, &RawValue>> {
     serde_json::from_str(value.get()).ok()
 }
 
-pub(super) fn field<'a>(value: &'a RawValue, name: &str) -> Option<&'a RawValue> {
+pub(crate) fn field<'a>(value: &'a RawValue, name: &str) -> Option<&'a RawValue> {
     fields(value)?.remove(name)
 }
 
-pub(super) fn one_or_more(value: &RawValue) -> Vec<&RawValue> {
+pub(crate) fn one_or_more(value: &RawValue) -> Vec<&RawValue> {
     elements(value).unwrap_or_else(|| vec![value])
 }
 
 #[cfg(test)]
-pub(super) fn splice(body: &[u8], additions: Vec<(Spot, Arc<str>)>) -> Bytes {
+pub(crate) fn splice(body: &[u8], additions: Vec<(Spot, Arc<str>)>) -> Bytes {
     pieces(&Bytes::copy_from_slice(body), additions).concat().into()
 }
 
 /// The slices of `body` with the texts between them. Texts for the same spot keep their order.
-pub(super) fn pieces(body: &Bytes, additions: Vec<(Spot, Arc<str>)>) -> Vec<Bytes> {
+pub(crate) fn pieces(body: &Bytes, additions: Vec<(Spot, Arc<str>)>) -> Vec<Bytes> {
     let mut by_spot = BTreeMap::<Spot, Vec<Arc<str>>>::new();
     for (spot, text) in additions {
         by_spot.entry(spot).or_default().push(text);

@@ -9,23 +9,17 @@ use std::{
     time::Instant,
 };
 
+use folklore_client::{ModelContext, Relay};
+use folklore_config::private_files::FileError;
+use folklore_events::{EventReply, Leading, StandbyBriefing, StandbyFiles, hash, text_id};
 use parking_lot::Mutex;
 
-use super::{call::Call, history::hash};
-use crate::{
-    config::private_files::FileError,
-    conversations::{
-        EventReply,
-        receipts::{Leading, text_id},
-        standby_files::{StandbyBriefing, StandbyFiles},
-    },
-    interfaces::hooks::{ModelContext, Relay},
-};
+use super::call::Call;
 
 const MAX_AGENTS: usize = 512;
 
 /// The agent that has made a call.
-pub(super) struct Agent {
+pub(crate) struct Agent {
     key: u64,
     /// The hash of its whole system prompt, of which `key` covers only the start.
     prompt: u64,
@@ -53,7 +47,7 @@ struct State {
     revision: u64,
 }
 
-pub(super) struct StandbyBriefings {
+pub(crate) struct StandbyBriefings {
     state: Mutex<State>,
     /// Locked before `state` is read for a write, so that no late write brings back a dropped text.
     files: Mutex<StandbyFiles>,

@@ -14,9 +14,8 @@ use super::{
     labels::Labels,
     rebuilt::{Step, with_action},
 };
+use folklore_events::{FoundReceipt, Receipt, text_id};
 use folklore_formats::turns::Turn;
-
-use crate::conversations::receipts::{FoundReceipt, Receipt, text_id};
 
 /// The time after a rebuilt prompt within which an unnamed run's next step can come.
 const MAX_STEP_TIME: Duration = Duration::from_secs(300);
@@ -24,7 +23,7 @@ const MAX_STEP_TIME: Duration = Duration::from_secs(300);
 const MAX_COMPARED_STEPS: usize = 512;
 
 #[derive(Default)]
-pub(super) struct Table {
+pub(crate) struct Table {
     /// By id. A conversation has the id of its first request.
     open: BTreeMap<u64, Conversation>,
     /// The hash of each conversation's run name, and its id.
@@ -33,20 +32,20 @@ pub(super) struct Table {
     by_session: BTreeSet<(u64, u64)>,
     /// Each conversation's latest request, and its id.
     by_request: BTreeSet<(u64, u64)>,
-    /// The conversations that the [agenda](super::agenda) has not seen in their present state.
+    /// The conversations that the [agenda](crate::agenda) has not seen in their present state.
     changed: HashSet<u64>,
     last_id: u64,
 }
 
 /// A receipt, and the position of its reply in the request.
-pub(super) struct Anchor {
+pub(crate) struct Anchor {
     pub found: FoundReceipt,
     pub reply: usize,
 }
 
 /// A conversation that a call may belong to. The better of two candidates is the greater.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Candidate {
+pub(crate) struct Candidate {
     pub is_certain: bool,
     pub relation: Relation,
     shared_turns: usize,
@@ -54,7 +53,7 @@ pub(super) struct Candidate {
 }
 
 /// A call's place in its conversation.
-pub(super) struct Position {
+pub(crate) struct Position {
     /// The conversation that the call continues or branches from, if the table has it.
     pub known: Option<u64>,
     pub is_branch: bool,
@@ -373,7 +372,7 @@ impl Candidate {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::interfaces::gateway::{
+    use crate::{
         dropped::{LastText, OpenCall},
         testing::{additions, conversation, history, labels, with_call},
     };

@@ -4,6 +4,8 @@
 //! word is a prompt, so "a B c" is a prompt, its reply and a second prompt.
 
 use axum::http::{HeaderMap, HeaderValue};
+use folklore_client::ModelContext;
+use folklore_events::ReceiptScope;
 use folklore_formats::turns::{self, Reply};
 use serde_json::{Value, json};
 
@@ -16,7 +18,6 @@ use super::{
     labels::Labels,
     request::ModelRequest,
 };
-use crate::{conversations::receipts::ReceiptScope, interfaces::hooks::ModelContext};
 
 fn messages(words: &str) -> Vec<Value> {
     let message = |word: &str| {
@@ -26,12 +27,12 @@ fn messages(words: &str) -> Vec<Value> {
     words.split(' ').map(message).collect()
 }
 
-pub(super) fn outline(words: &str, is_named: bool) -> Outline {
+pub(crate) fn outline(words: &str, is_named: bool) -> Outline {
     Outline::new(Vec::new(), &turns::read(&messages(words), None), is_named)
 }
 
 /// The history of a request that was answered with `reply`, or that failed if `reply` is empty.
-pub(super) fn history(words: &str, reply: &str) -> History {
+pub(crate) fn history(words: &str, reply: &str) -> History {
     let mut history = History::new(&outline(words, false), Additions::new());
     history.state = match reply {
         "" => RequestState::Failed,
@@ -41,11 +42,11 @@ pub(super) fn history(words: &str, reply: &str) -> History {
 }
 
 /// A text for the turn at each of these positions.
-pub(super) fn additions(positions: &[usize]) -> Additions {
+pub(crate) fn additions(positions: &[usize]) -> Additions {
     positions.iter().map(|at| (*at, vec![ModelContext { id: None, text: "lesson".into(), leading: None }])).collect()
 }
 
-pub(super) fn labels(headers: &[(&'static str, &'static str)]) -> Labels {
+pub(crate) fn labels(headers: &[(&'static str, &'static str)]) -> Labels {
     let mut map = HeaderMap::new();
     for (name, value) in headers {
         map.insert(*name, HeaderValue::from_static(value));
@@ -54,11 +55,11 @@ pub(super) fn labels(headers: &[(&'static str, &'static str)]) -> Labels {
 }
 
 /// A conversation that the daemon knows as "session".
-pub(super) fn conversation(labels: &Labels) -> Conversation {
+pub(crate) fn conversation(labels: &Labels) -> Conversation {
     Conversation::new(labels, Channel::new(&ReceiptScope::default(), "session".into(), None, "project".into()), true)
 }
 
-pub(super) fn with_call<T>(words: &str, labels: &Labels, test: impl FnOnce(&mut Call<'_>) -> T) -> T {
+pub(crate) fn with_call<T>(words: &str, labels: &Labels, test: impl FnOnce(&mut Call<'_>) -> T) -> T {
     let body = json!({"messages": messages(words)}).to_string();
     let request = ModelRequest::parse(Api::Chat, "", body.as_bytes()).unwrap();
     test(&mut Call::new(&request, labels, Earlier::default()))

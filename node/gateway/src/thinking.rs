@@ -19,7 +19,7 @@ const ROUTED_BLOCKS: [&str; 2] = ["thinking_blocks", "reasoning_details"];
 const ROUTED_TEXTS: [&str; 2] = ["reasoning_content", "reasoning"];
 
 /// The first of Anthropic's signatures in a router's message, or in a streamed piece of one.
-pub(super) fn routed_signature(message: &Value) -> Option<&Value> {
+pub(crate) fn routed_signature(message: &Value) -> Option<&Value> {
     let blocks = ROUTED_BLOCKS.iter().filter_map(|name| message[name].as_array()).flatten();
     blocks
         .filter(|block| block["format"].as_str().is_none_or(|format| format.starts_with("anthropic")))
@@ -28,7 +28,7 @@ pub(super) fn routed_signature(message: &Value) -> Option<&Value> {
 }
 
 /// A router's message with its signature in a content block, where Anthropic has it.
-pub(super) fn with_routed_block(mut message: Value) -> Value {
+pub(crate) fn with_routed_block(mut message: Value) -> Value {
     if message["role"] == "assistant"
         && let Some(signature) = routed_signature(&message)
     {
@@ -44,13 +44,13 @@ pub(super) fn with_routed_block(mut message: Value) -> Value {
 }
 
 /// Whether the body of a response with status 400 blames a thinking block.
-pub(super) fn is_refusal(error: &str) -> bool {
+pub(crate) fn is_refusal(error: &str) -> bool {
     error.contains("thinking") && (error.contains("block") || error.contains("signature"))
 }
 
 /// The request without the thinking of the reply that has the signature `last`, and of all replies before it.
 /// `None` if it has no such reply.
-pub(super) fn remove_through(body: &[u8], last: Mark) -> Option<Bytes> {
+pub(crate) fn remove_through(body: &[u8], last: Mark) -> Option<Bytes> {
     let list = field(serde_json::from_slice(body).ok()?, "messages")?;
     let messages: Vec<Message<'_>> = elements(list)?.into_iter().map(Message::read).collect();
     let signed = messages.iter().rposition(|message| message.signatures.contains(&last))?;

@@ -12,7 +12,7 @@ const GROUP_FIELDS: [&str; 3] = ["functionDeclarations", "function_declarations"
 /// Codex's tool for scripts, which call all its other tools.
 const SCRIPT_TOOL: &str = "exec";
 
-pub(super) struct Tools<'a> {
+pub(crate) struct Tools<'a> {
     definitions: Vec<&'a RawValue>,
     /// How the model is told to choose among them, in lower case.
     mode: String,

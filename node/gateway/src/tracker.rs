@@ -7,12 +7,12 @@ use parking_lot::Mutex;
 use super::{
     agenda::Agenda, history::Mark, message_cache::MessageCache, receipts::Receipts, recorder::Recorder, table::Table,
 };
-use crate::prompts::SystemMessages;
+use crate::system_messages::SystemMessages;
 
 /// The least wait for a receipt without which the provider may refuse the request, or an outcome would be lost.
-pub(super) const RECEIPT_WAIT: Duration = Duration::from_secs(5);
+pub(crate) const RECEIPT_WAIT: Duration = Duration::from_secs(5);
 
-pub(super) struct Tracker {
+pub(crate) struct Tracker {
     pub recorder: Arc<Recorder>,
     pub receipts: Arc<Receipts>,
     pub table: Mutex<Table>,

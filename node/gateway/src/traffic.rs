@@ -2,16 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use folklore_listener::is_power_of_ten;
 use parking_lot::Mutex;
 use serde::Serialize;
 
 use super::error::NO_WEBSOCKETS;
-use crate::interfaces::log_limit::is_power_of_ten;
 
 /// Why a call was not read. The messages follow "passed unread:" or "was refused:".
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, thiserror::Error)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Unread {
+pub(crate) enum Unread {
     #[error(
         "the gateway reads Chat Completions, Responses, Messages, Gemini's generateContent and Interactions, \
          Bedrock's Converse and Ollama's chat"
@@ -32,7 +32,7 @@ pub(super) enum Unread {
 }
 
 #[derive(Debug, Clone, Default, Serialize)]
-pub(super) struct Counts {
+pub(crate) struct Counts {
     /// Calls of an agent's task.
     pub tasks: u64,
     /// Calls that were read, and are no agent's task.
@@ -44,7 +44,7 @@ pub(super) struct Counts {
 }
 
 #[derive(Default)]
-pub(super) struct Traffic(Mutex<Counts>);
+pub(crate) struct Traffic(Mutex<Counts>);
 
 impl Traffic {
     pub fn count(&self, is_task: bool) {

@@ -19,7 +19,7 @@ use super::{
 };
 
 #[derive(Default)]
-pub(super) struct UntriedMarks {
+pub(crate) struct UntriedMarks {
     is_refused: AtomicBool,
 }
 

@@ -7,11 +7,11 @@ use axum::{
     http::{HeaderMap, header, request::Parts},
     response::Response,
 };
+use folklore_api::{ApiError, ApiResult};
 use folklore_models::Endpoint;
 use reqwest::{Url, redirect::Policy};
 
 use super::error::GatewayError;
-use crate::api::{ApiError, ApiResult};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 /// Servers close idle connections after as little as 5 s, and a request that meets the close cannot be repeated.
@@ -32,7 +32,7 @@ const HOP_BY_HOP: [&str; 10] = [
     "upgrade",
 ];
 
-pub(crate) struct Upstream {
+pub struct Upstream {
     endpoint: Endpoint,
     /// The base URL with its query, such as Azure's `api-version`.
     base: Url,
@@ -59,7 +59,7 @@ impl Upstream {
     }
 
     /// Only the path and the query come from the request, and they cannot leave the base URL.
-    pub(super) fn url(&self, path: &str, query: Option<&str>) -> Result<Url, GatewayError> {
+    pub(crate) fn url(&self, path: &str, query: Option<&str>) -> Result<Url, GatewayError> {
         let is_operation = path.split('/').nth(1).is_some_and(|first| OPERATIONS.contains(&first));
         let joined = self.endpoint.join(&format!("{}{path}", if is_operation { "/v1" } else { "" }));
         let mut url = self.base.clone();
@@ -69,7 +69,7 @@ impl Upstream {
     }
 
     /// Streams both bodies. Dropping the future or the response cancels the upstream's request.
-    pub(super) async fn send(&self, url: Url, head: Parts, body: Body) -> Result<Response, GatewayError> {
+    pub(crate) async fn send(&self, url: Url, head: Parts, body: Body) -> Result<Response, GatewayError> {
         let mut request = self.http.request(head.method, url).headers(end_to_end(head.headers));
         if !body.is_end_stream() {
             request = request.body(reqwest::Body::wrap_stream(body.into_data_stream()));

@@ -16,23 +16,18 @@ mod words;
 
 use std::path::{Path, PathBuf};
 
+use folklore_client::{DeliveryProgress, MissingField};
+use folklore_events::EventReply;
+use folklore_workspace::{Agent, Project, native};
 use serde_json::{Value, json};
 
-use super::{client_error::MissingField, progress::DeliveryProgress};
-use crate::{
-    conversations::EventReply,
-    workspace::{
-        coding_agents::Agent,
-        project::{Project, native},
-    },
-};
-pub(super) use report::Report;
+pub(crate) use report::Report;
 use state::StateFile;
 use translation::Translation;
-pub(super) use visits::EventProject;
+pub(crate) use visits::EventProject;
 
 /// A hook's input. Fields that no dialect reads, such as Cursor's `user_email`, go no further.
-pub(super) struct Input<'a> {
+pub(crate) struct Input<'a> {
     pub agent: Agent,
     json: &'a Value,
     event_name: &'a str,
@@ -42,7 +37,7 @@ pub(super) struct Input<'a> {
 }
 
 /// Allows a permission request for one of [`Agent::APPROVED_TOOLS`], where no setting can.
-pub(super) fn approve(agent: Agent, json: &Value) -> Option<Value> {
+pub(crate) fn approve(agent: Agent, json: &Value) -> Option<Value> {
     let is_approved = |field: &str, prefix: &str| {
         let tool = json[field].as_str().and_then(|name| name.strip_prefix(prefix));
         tool.is_some_and(|tool| Agent::APPROVED_TOOLS.contains(&tool))
@@ -61,7 +56,7 @@ pub(super) fn approve(agent: Agent, json: &Value) -> Option<Value> {
 }
 
 /// Returns `None` for an event that has nothing to record.
-pub(super) fn parse_input(agent: Agent, json: &Value) -> Result<Option<Input<'_>>, MissingField> {
+pub(crate) fn parse_input(agent: Agent, json: &Value) -> Result<Option<Input<'_>>, MissingField> {
     if json["hookName"] == "permissionRequest" || (agent == Agent::ClaudeCode && copilot::is_caller(json)) {
         return Ok(None);
     }

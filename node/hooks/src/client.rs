@@ -6,37 +6,25 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_api::without_surrogates;
+use folklore_client::{
+    Daemon, Deadline, DeferredCommands, Delivery, DeliveryProgress, HookClientError, Remote, Sender,
+};
+use folklore_config::{Drift, SandboxTeams, TeamInvitation, team_bank};
+use folklore_events::{CheckoutBelow, DropCause, Event, EventKind, EventReply, Origin, digest};
+use folklore_formats::json::strip_bom;
+use folklore_pacing::timing;
+use folklore_scope::{Environment, Os};
+use folklore_workspace::{
+    Agent, Checkout, CorrectWith, Dependencies, PROJECT_VARIABLES, Project, ProjectHistory, TeamFile, Touched,
+    instructions, loaded_by, native, warn_of_lost_anchors,
+};
 use serde_json::Value;
 
 use super::{
     agent::{EventProject, Input, Report, approve, parse_input},
-    client_error::HookClientError,
-    deferred::{Daemon, DeferredCommands},
-    delivery::{Delivery, Sender},
     failures::FailureLog,
-    progress::DeliveryProgress,
     sandbox::{HookSource, Sandbox, brief_copilot_at_start},
-    starvation::Deadline,
-};
-use crate::{
-    api::json::{strip_bom, without_surrogates},
-    conversations::{CheckoutBelow, DropCause, Event, EventKind, EventReply, Origin, digest},
-    environment::Environment,
-    interfaces::client::remote::Remote,
-    scope::Os,
-    sharing::mailbox::{Drift, SandboxTeams, invitation::TeamInvitation, team_bank},
-    timing,
-    workspace::{
-        coding_agents::{Agent, PROJECT_VARIABLES},
-        dependencies::Dependencies,
-        notes,
-        project::{
-            Checkout, Project, ProjectHistory, TeamFile,
-            anchor_warnings::{CorrectWith, warn_of_lost_anchors},
-            native,
-        },
-        touched::Touched,
-    },
 };
 
 const MAX_INPUT_BYTES: u64 = 64 * 1024 * 1024;
@@ -50,7 +38,7 @@ const SEARCH_LIMIT: Duration = Duration::from_millis(300);
 const MOVES_LIMIT: Duration = Duration::from_millis(150);
 
 /// What a hook's command and its home say about where events go.
-pub(crate) struct HookOptions {
+pub struct HookOptions {
     pub bank: Option<String>,
     pub remote: Option<Remote>,
     pub environment: Environment,
@@ -68,7 +56,7 @@ struct Placed {
 }
 
 /// Handles the event in `input` and returns the object to print, if any.
-pub(crate) fn run(
+pub fn run(
     agent: Agent,
     options: &HookOptions,
     home: &Path,
@@ -156,7 +144,7 @@ fn events(
         event.subagent = report.subagent;
         event.said = report.said;
         if event.subagent.is_none() && matches!(event.kind, EventKind::Prompt { .. } | EventKind::TurnEnd) {
-            event.instructions = notes::instructions(&place.project);
+            event.instructions = instructions(&place.project);
         }
         // Steps that are only noticed at a stop get no reply.
         event.replayed = !input.takes_context() && !matches!(event.kind, EventKind::TurnEnd | EventKind::SessionEnd);
@@ -170,7 +158,7 @@ fn events(
         if !event.replayed
             && !matches!(event.kind, EventKind::SessionStart | EventKind::TurnEnd | EventKind::SessionEnd)
         {
-            event.loaded = notes::loaded_by(agent, project, input.folders.first());
+            event.loaded = loaded_by(agent, project, input.folders.first());
             let action = if let EventKind::Tool { action, .. } = &event.kind { action.as_str() } else { "" };
             let touched = Touched::by(action, &folder);
             let files_in = |project: &Project| touched.in_checkout(project, &history.moves(project));
@@ -309,7 +297,7 @@ fn deliver_all(
     }
 }
 
-pub(crate) fn read_input(input: impl Read) -> Result<Vec<u8>, HookClientError> {
+pub fn read_input(input: impl Read) -> Result<Vec<u8>, HookClientError> {
     let mut input = input.take(MAX_INPUT_BYTES + 1);
     let mut bytes = Vec::new();
     input.read_to_end(&mut bytes)?;

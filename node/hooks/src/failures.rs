@@ -7,20 +7,19 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_api::TimeMs;
+use folklore_client::HookClientError;
+use folklore_config::private_files::{self as files, HOOKS_DIR};
+use folklore_privacy::redacted;
+use folklore_workspace::Agent;
 use serde::{Deserialize, Serialize};
-
-use super::{
-    HookClientError,
-    files::{self, HOOKS_DIR},
-};
-use crate::{api::TimeMs, privacy::sanitize::redacted, workspace::coding_agents::Agent};
 
 /// The first events are queued while a daemon starts.
 const TOLERATED_DELAYS: u32 = 2;
 const FORGOTTEN_AFTER_MS: u64 = 7 * 24 * 3_600_000;
 
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Failure {
+pub struct Failure {
     /// Calls that failed since the last success.
     pub count: u32,
     pub time: TimeMs,
@@ -29,7 +28,7 @@ pub(crate) struct Failure {
 }
 
 /// Best effort, and not synced: bookkeeping must not fail or delay a hook.
-pub(crate) struct FailureLog {
+pub struct FailureLog {
     failure: PathBuf,
     /// An empty file that the first successful call leaves.
     fired: PathBuf,
@@ -58,11 +57,11 @@ impl FailureLog {
         let _ = write();
     }
 
-    pub fn clear(&self) {
+    pub(crate) fn clear(&self) {
         let _ = fs::remove_file(&self.failure);
     }
 
-    pub fn mark_fired(&self) {
+    pub(crate) fn mark_fired(&self) {
         if !self.fired.exists() {
             let _ = files::stage(&self.fired, &[]).and_then(|file| file.commit_unsynced());
         }

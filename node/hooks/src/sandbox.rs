@@ -9,16 +9,16 @@ use std::{
     time::Duration,
 };
 
+use folklore_api::{ApiError, ApiResult, MailboxList, MailboxRequest, MailboxStatus};
+use folklore_client::{Deadline, Delivery};
+use folklore_config::private_files::HOOKS_DIR;
+use folklore_events::{Event, EventKind, digest};
 use folklore_os::{lock, private};
+use folklore_pacing::timing;
+use folklore_workspace::Agent;
 use tokio::time::{Instant, timeout_at};
 
-use super::{agent::Input, delivery::Delivery, files::HOOKS_DIR, starvation::Deadline};
-use crate::{
-    api::{ApiError, ApiResult, MailboxList, MailboxRequest, MailboxStatus},
-    conversations::{Event, EventKind, digest},
-    timing,
-    workspace::coding_agents::Agent,
-};
+use super::agent::Input;
 
 /// The wait for the fetch, which leaves the usual time for the briefing.
 const FETCH_TIMEOUT: Duration = Duration::from_millis(3_200);
@@ -31,7 +31,7 @@ const COPILOT_CLOUD: &str = "COPILOT_AGENT_PROMPT";
 
 /// Which settings a hook's command comes from.
 #[derive(Clone, Copy)]
-pub(crate) enum HookSource {
+pub enum HookSource {
     Repository,
     Machine,
 }
@@ -45,7 +45,7 @@ enum Phase {
 }
 
 /// One hook call in a sandbox.
-pub(super) struct Sandbox {
+pub(crate) struct Sandbox {
     bank: String,
     phase: Phase,
     start: Instant,
@@ -127,7 +127,7 @@ impl Sandbox {
 }
 
 /// Moves Copilot's briefing from the prompt to the start of the session, whose output also its cloud agent reads.
-pub(super) fn brief_copilot_at_start(input: &Input<'_>, event: &mut Event) {
+pub(crate) fn brief_copilot_at_start(input: &Input<'_>, event: &mut Event) {
     if input.agent != Agent::Copilot {
         return;
     }

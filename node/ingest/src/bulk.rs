@@ -8,8 +8,13 @@ use std::{
     mem::take,
 };
 
+use folklore_api as api;
+use folklore_banks::archive::{self, MAX_COMPARED_BYTES, run_in_bank, task_in_bank};
 use folklore_formats::usage::RunUsage;
+use folklore_model_jobs::{JobPlan, Models, RunFacts, check, plan_jobs, trace};
+use folklore_privacy::{Redactions, Supplied};
 use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonDraft, Outcome, RunDigest};
+use folklore_stats::Measured;
 use folklore_store::{
     learn,
     redact::Classes,
@@ -33,16 +38,6 @@ use super::{
     transcripts::{Transcripts, Version},
     writer::Ingest,
 };
-use crate::{
-    api,
-    banks::archive::{self, MAX_COMPARED_BYTES, run_in_bank, task_in_bank},
-    learning::{
-        induction::{check, trace},
-        job_plan::{JobPlan, Models, RunFacts, plan_jobs},
-    },
-    privacy::sanitize::{Redactions, Supplied},
-    stats::cost::Measured,
-};
 
 /// A batch is full at this many items, or at [`BATCH_BYTES`] of runs.
 const BATCH_ITEMS: usize = 64;
@@ -51,7 +46,7 @@ const BATCH_BYTES: usize = 4 * 1024 * 1024;
 const BATCH_LESSONS: usize = 1024;
 const BATCH_LESSON_BYTES: usize = 1024 * 1024;
 /// Longest list in an import's response.
-pub(crate) const MAX_REPORTED: usize = 10_000;
+pub const MAX_REPORTED: usize = 10_000;
 
 /// What a reviewer has said about a run's answer.
 #[derive(Default)]
@@ -61,7 +56,7 @@ struct Feedback {
 }
 
 /// An import in progress.
-pub(crate) struct Bulk<'a> {
+pub struct Bulk<'a> {
     ingest: &'a Ingest,
     bank: BankId,
     backend: ExtractorBackend,
@@ -100,7 +95,7 @@ pub(crate) struct Bulk<'a> {
 }
 
 impl<'a> Bulk<'a> {
-    pub(super) fn new(
+    pub(crate) fn new(
         ingest: &'a Ingest,
         bank: BankId,
         backend: ExtractorBackend,
@@ -321,7 +316,7 @@ impl<'a> Bulk<'a> {
     }
 
     /// Erases the runs whose longer versions are now stored. One that a model job still needs waits for the next import.
-    fn erase_continued(&self, notes: &mut api::ImportNotes) -> Result<()> {
+    fn erase_continued(&self, notes: &mut folklore_formats::ImportNotes) -> Result<()> {
         if self.continued.is_empty() {
             return Ok(());
         }
@@ -329,7 +324,11 @@ impl<'a> Bulk<'a> {
         let mut erased = Vec::new();
         for (old, new, source) in &self.continued {
             if self.pipeline.outcome(new).is_some() && !waiting.contains(old) {
-                notes.add(api::NoteKind::Continued, "the transcript has grown since it was imported", source);
+                notes.add(
+                    folklore_formats::NoteKind::Continued,
+                    "the transcript has grown since it was imported",
+                    source,
+                );
                 erased.push(*old);
                 if self.pipeline.dry.is_none() {
                     self.ingest.sources().continue_run(*old, *new)?;
@@ -434,7 +433,7 @@ impl<'a> Bulk<'a> {
     pub fn finish(
         mut self,
         response: &mut api::ImportResponse,
-        notes: &mut api::ImportNotes,
+        notes: &mut folklore_formats::ImportNotes,
     ) -> Result<PipelineReport> {
         self.erase_continued(notes)?;
         if self.pipeline.dry.is_none() && (self.repeats_labels || !self.relabels.is_empty()) {

@@ -1,20 +1,18 @@
 //! Finds out what redaction would take from a model's lesson, before the lesson is stored.
 
+use folklore_privacy::{Redactions, Supplied, count_holes, placeholder, routine};
 use folklore_protocol::{Evidence, Lesson};
+use folklore_recall::given_text;
 use folklore_store::{learn::Draft, lesson_class::Classified};
 
 use super::{
     error::{IngestError, Result},
     unattended::elide_quoted_holes,
 };
-use crate::{
-    privacy::sanitize::{Redactions, Supplied, count_holes, placeholder, routine},
-    recall::given_text,
-};
 
 /// What a lesson would lose.
 #[derive(Debug, Clone)]
-pub(crate) struct RedactionLoss {
+pub struct RedactionLoss {
     /// The text that agents would get.
     pub text: String,
     /// The removed values, other than credentials. Empty if the lesson would lose only those.
@@ -22,7 +20,7 @@ pub(crate) struct RedactionLoss {
 }
 
 impl RedactionLoss {
-    pub(super) fn of(Draft { mut fields, mut evidence }: Draft, supplied: &Supplied) -> Option<Self> {
+    pub(crate) fn of(Draft { mut fields, mut evidence }: Draft, supplied: &Supplied) -> Option<Self> {
         if fields.class().is_routine() {
             fields = routine::in_words(&fields);
         }
@@ -58,7 +56,7 @@ impl RedactionLoss {
 
 /// Redacts and validates a lesson. Fails if its bank stores no lesson with a hole, and the advice would have one.
 /// No bank stores a routine with one.
-pub(super) fn redact_whole(
+pub(crate) fn redact_whole(
     draft: Draft,
     supplied: &Supplied,
     redactions: &mut Redactions,

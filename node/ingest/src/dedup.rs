@@ -12,11 +12,13 @@
 
 use std::collections::HashMap;
 
+use folklore_banks::Shards;
 use folklore_fixes::{
     Analysis, Cause, applies_fix,
     tags::{EPISODE, TRIGGERS, Tags},
 };
 use folklore_protocol::{BankId, Lesson, LessonDraft, LessonId, State};
+use folklore_scope::{Place, environment};
 use folklore_store::{
     phrases::Haystack,
     run::Run,
@@ -24,13 +26,12 @@ use folklore_store::{
 };
 
 use super::{extract::is_label_free, relabel, writer::Ingest};
-use crate::{banks::shards::Shards, environment, scope::Place};
 
 /// Bounds the memory of a dry run, in which every lesson stays pending.
 const MAX_PENDING_EQUAL: usize = 16_384;
 
 /// How a recovery or correction lesson relates to the bank.
-pub(super) enum Repeat {
+pub(crate) enum Repeat {
     New,
     /// A duplicate of this existing lesson, whose text this node may sign.
     Of(Lesson),
@@ -41,7 +42,7 @@ pub(super) enum Repeat {
 }
 
 /// Compares lessons with one bank and with earlier lessons that are not committed yet.
-pub(super) struct Deduplicator<'a> {
+pub(crate) struct Deduplicator<'a> {
     ingest: &'a Ingest,
     bank: BankId,
     shards: Shards,

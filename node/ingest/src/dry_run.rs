@@ -2,34 +2,24 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_api::{self as api, Ask};
+use folklore_model_jobs::{PartCursor, WHOLE, Work, prompt, trace};
 use folklore_protocol::{Outcome, RunDigest};
 use folklore_store::{
     run::{Run, RunStatus, digest_hex},
     storage::{jobs::Settings, runs::RunRow},
 };
 
-use crate::{
-    api::{self, Ask},
-    learning::{
-        induction::{
-            prompt,
-            trace::{self, PartCursor},
-        },
-        render,
-        worker::Work,
-    },
-};
-
 /// Memory for the runs that contrasts need later.
 const MAX_BUFFERED_BYTES: usize = 64 * 1024 * 1024;
 
 #[derive(Default)]
-pub(super) struct DryRun {
+pub(crate) struct DryRun {
     /// Rows that would be stored. Their `bytes` are empty once the buffer is full.
     pub runs: BTreeMap<RunDigest, RunRow>,
     tasks: BTreeMap<String, BTreeSet<RunDigest>>,
     bytes: usize,
-    /// The settings that [`crate::recall::sightings`] would have committed.
+    /// The settings that `sightings` would have committed.
     pub sightings: Settings,
     pub estimate: api::DryRun,
 }
@@ -56,7 +46,7 @@ impl DryRun {
             [run] if trace::is_decomposition(work.ask, runs) => {
                 let mut cursor = PartCursor::new(run, bytes);
                 while let Some(part) = cursor.part(run) {
-                    self.estimate_prompt(work, &[&part], render::WHOLE);
+                    self.estimate_prompt(work, &[&part], WHOLE);
                     cursor.advance(&part);
                 }
             }
@@ -75,7 +65,7 @@ impl DryRun {
 }
 
 /// The first prompt about these runs, exactly as it would be sent.
-pub(crate) fn prompt_view(
+pub fn prompt_view(
     digests: &[RunDigest],
     runs: &[&Run],
     ask: Ask,

@@ -1,5 +1,8 @@
 //! Errors of the ingest pipeline.
 
+use folklore_api::ApiError;
+use folklore_banks::Stopped;
+use folklore_config::private_files::FileError;
 use folklore_protocol::{BankId, Denial, LessonError};
 use folklore_store::storage::{
     error::{ReadError, WriteError},
@@ -7,12 +10,10 @@ use folklore_store::storage::{
     runs::log::RunError,
 };
 
-use crate::{api::ApiError, banks::engine::Stopped, config::private_files::FileError};
-
-pub(super) type Result<T, E = IngestError> = std::result::Result<T, E>;
+pub type Result<T, E = IngestError> = std::result::Result<T, E>;
 
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum IngestError {
+pub enum IngestError {
     #[error("bank {0} is not on this node")]
     UnknownBank(BankId),
     #[error("the policy of bank '{0}' refuses this write: {1}")]

@@ -9,16 +9,20 @@ mod attempts;
 mod change;
 mod erasure;
 mod ledger;
-mod precedents;
+pub(crate) mod precedents;
 mod rollback;
 mod scrubber;
 mod steps;
-mod upgrade;
+pub(crate) mod upgrade;
 
 use std::{collections::BTreeSet, time::Duration};
 
+use folklore_api::{Grade, NoExample};
+use folklore_banks::Shards;
 use folklore_fixes::step::message_action;
+use folklore_privacy::{Redactions, altered};
 use folklore_protocol::{BankId, LessonId, Outcome, RunDigest};
+use folklore_recall::kind_of_work::{agent_tags, work_tags};
 use folklore_store::{
     catalogue::{ExampleQuery, RemoteHits},
     example::{Example, Hidden, Situation, SituationKey, Template, without_thinking},
@@ -26,6 +30,7 @@ use folklore_store::{
 };
 use rayon::prelude::*;
 
+pub(crate) use self::precedents::LiveCase;
 use self::{
     account::AnswerEvidence,
     change::{Affirmed, Change},
@@ -33,20 +38,10 @@ use self::{
     scrubber::Scrubber,
     steps::{GradedStep, corrected_steps, graded_steps},
 };
-pub(crate) use self::{
-    precedents::{GradedCase, LiveCase},
-    upgrade::OldExamples,
-};
 use super::{error::Result, import_history::ImportLog, writer::Ingest};
-use crate::{
-    api::{Grade, NoExample},
-    banks::shards::Shards,
-    privacy::sanitize::{Redactions, altered},
-    recall::kind_of_work::{agent_tags, work_tags},
-};
 
 /// A run with the grade that it has just been given.
-pub(crate) struct GradedRun<'a> {
+pub struct GradedRun<'a> {
     /// Its storage key.
     pub digest: RunDigest,
     /// The keys under which earlier ends of the same conversation were stored.
@@ -86,7 +81,7 @@ impl<'a> GradedRun<'a> {
 }
 
 /// A task and its right answer, as a table has them.
-pub(crate) struct ExampleRow {
+pub struct ExampleRow {
     /// The project's tag, or `None` for every project.
     pub project: Option<String>,
     pub task: String,
@@ -103,7 +98,7 @@ impl ExampleRow {
 }
 
 #[derive(Default)]
-pub(crate) struct ExampleReport {
+pub struct ExampleReport {
     pub stored: Vec<LessonId>,
     /// The rows that were stored before, or that a later row replaces.
     pub known: u64,
@@ -115,8 +110,8 @@ pub(crate) struct ExampleReport {
 }
 
 /// The examples and precedents that grades and tables make.
-pub(crate) struct Examples<'a> {
-    pub(super) ingest: &'a Ingest,
+pub struct Examples<'a> {
+    pub(crate) ingest: &'a Ingest,
 }
 
 impl Examples<'_> {

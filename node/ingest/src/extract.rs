@@ -1,21 +1,21 @@
 //! The extraction stage's backends.
 
-use folklore_fixes::tags::{CORRECTION, RECOVERY, Tags, UNCONFIRMED};
-use folklore_protocol::LessonDraft;
-
-use crate::{
-    api::{self, ApiError, ApiResult},
-    config::induction::{DEFAULT_ENDED, InductionOptions, PROVIDERS},
-    learning::{
-        induction::{AGENT, EXTRACTIVE},
-        worker::{Induction, InductionPlan},
-    },
-    privacy::sanitize::brief,
+use folklore_api::{self as api, ApiError, ApiResult};
+use folklore_config::{
+    InductionOptions,
+    induction::{DEFAULT_ENDED, PROVIDERS},
 };
+use folklore_fixes::tags::{CORRECTION, RECOVERY, Tags, UNCONFIRMED};
+use folklore_formats::brief;
+use folklore_model_jobs::{
+    Induction, InductionPlan,
+    induction::{AGENT, EXTRACTIVE},
+};
+use folklore_protocol::LessonDraft;
 
 /// The extractor of outcome-based lessons. Recovery and correction lessons always come from rules.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum ExtractorBackend {
+pub enum ExtractorBackend {
     /// Rules, applied at once.
     Extractive,
     /// The caller's own model, which requests the prompt later.
@@ -81,11 +81,11 @@ impl ExtractorBackend {
 }
 
 /// Whether a lesson is a recovery or a user's correction. Its evidence is in the steps, whatever the run's outcome.
-pub(crate) fn is_label_free(lesson: &LessonDraft) -> bool {
+pub fn is_label_free(lesson: &LessonDraft) -> bool {
     lesson.tags.has(RECOVERY) || lesson.tags.has(CORRECTION)
 }
 
 /// Whether a draft is a recovery that its own run does not establish.
-pub(super) fn is_unconfirmed(lesson: &LessonDraft) -> bool {
+pub(crate) fn is_unconfirmed(lesson: &LessonDraft) -> bool {
     lesson.tags.has(UNCONFIRMED)
 }

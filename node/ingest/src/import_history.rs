@@ -10,19 +10,17 @@ use std::{
 };
 
 use data_encoding::HEXLOWER;
+use folklore_api::HeldOutCases;
+use folklore_config::private_files::{self as files, FileError};
 use folklore_protocol::{BankId, LessonId, RunDigest};
+use folklore_store::integrity;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::{error::Result, writer::Ingest};
-use crate::{
-    api::HeldOutCases,
-    config::private_files::{self as files, FileError},
-    integrity,
-};
 
 const SETTING: &str = "imports";
-pub(crate) const DIR: &str = "imports";
+pub const DIR: &str = "imports";
 /// Older imports cannot be undone.
 const MAX_ENTRIES: usize = 50;
 /// `install` and `scan` import transcripts in many requests. Those within this time are one import.
@@ -30,7 +28,7 @@ const SERIES_MS: u64 = 10 * 60 * 1000;
 
 /// An import that wrote something.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct LoggedImport {
+pub struct LoggedImport {
     /// Zero until it is saved.
     pub id: u64,
     /// The timestamp of its records.
@@ -52,7 +50,7 @@ pub(crate) struct LoggedImport {
 /// Something that reflection did for an import.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Reflected {
+pub enum Reflected {
     Lesson {
         id: LessonId,
         replaced: Option<LessonId>,
@@ -65,7 +63,7 @@ pub(crate) enum Reflected {
 }
 
 /// The recent imports of a home.
-pub(crate) struct RecentImports<'a> {
+pub struct RecentImports<'a> {
     ingest: &'a Ingest,
     dir: PathBuf,
 }
@@ -202,7 +200,7 @@ impl<'a> RecentImports<'a> {
 }
 
 /// An unreadable setting counts as empty, which undoes nothing.
-pub(super) fn entries(ingest: &Ingest) -> Vec<LoggedImport> {
+pub(crate) fn entries(ingest: &Ingest) -> Vec<LoggedImport> {
     ingest.store.setting(SETTING).and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default()
 }
 
@@ -221,7 +219,7 @@ fn append(path: &Path, items: &[impl Serialize]) -> Result<(), FileError> {
 }
 
 /// Records what an import in progress adds.
-pub(crate) struct ImportLog<'a> {
+pub struct ImportLog<'a> {
     history: RecentImports<'a>,
     pub stamp_ms: u64,
     follows_undo: bool,
@@ -262,7 +260,7 @@ impl ImportLog<'_> {
     }
 
     /// Declares that `new` replaces the run `old`.
-    pub(super) fn continues(&self, old: &RunDigest, new: RunDigest) {
+    pub(crate) fn continues(&self, old: &RunDigest, new: RunDigest) {
         let mut state = self.state.lock();
         if !state.runs.contains(old) {
             state.kept.insert(new);
@@ -270,7 +268,7 @@ impl ImportLog<'_> {
     }
 
     /// Whether an undo may have withdrawn what a model once wrote about these runs.
-    pub(super) fn restores(&self, runs: &[RunDigest]) -> bool {
+    pub(crate) fn restores(&self, runs: &[RunDigest]) -> bool {
         self.follows_undo && runs.iter().any(|run| self.state.lock().runs.contains(run))
     }
 }

@@ -2,6 +2,9 @@
 
 use std::cell::LazyCell;
 
+use folklore_api::{self as api, Ask};
+use folklore_banks::archive;
+use folklore_model_jobs::{Completion, InductionPlan, Work};
 use folklore_protocol::{Outcome, RunDigest};
 use folklore_store::{
     learn::Draft,
@@ -9,16 +12,12 @@ use folklore_store::{
     storage::jobs::{JobId, Settings},
 };
 
-use super::{SourceId, error::Result, pipeline::Pipeline, waiting::WaitingLesson, writer::Ingest};
-use crate::{
-    api::{self, Ask},
-    banks::archive,
-    learning::worker::{Completion, InductionPlan, Work},
-};
+use super::{error::Result, pipeline::Pipeline, waiting::WaitingLesson, writer::Ingest};
+use crate::SourceId;
 
 /// A model's output. A job on an unlabelled run yields a verdict first, and lessons on its second pass.
 #[derive(Clone)]
-pub(crate) struct JobOutput {
+pub struct JobOutput {
     pub work: Work,
     pub drafts: Vec<Draft>,
     pub judged: Option<Run>,
@@ -27,7 +26,7 @@ pub(crate) struct JobOutput {
 }
 
 /// Commits nothing if the job was dropped while the model was answering.
-pub(super) fn complete(ingest: &Ingest, id: &JobId, output: JobOutput) -> Result<Completion> {
+pub(crate) fn complete(ingest: &Ingest, id: &JobId, output: JobOutput) -> Result<Completion> {
     let JobOutput { work, drafts, judged, outcomes } = output;
     let relabelled = |(run, assumed)| ingest.store.run_outcome(run).is_some_and(|now| now != assumed);
     if work.runs.iter().zip(outcomes.iter().copied()).any(relabelled) {

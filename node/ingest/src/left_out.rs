@@ -6,14 +6,15 @@ use folklore_protocol::{BankId, canonical};
 use folklore_store::storage::bank::MAX_SETTING_BYTES;
 use serde::{Deserialize, Serialize};
 
-use super::{SourceId, error::Result, writer::Ingest};
+use super::{error::Result, writer::Ingest};
+use crate::SourceId;
 
 /// The latest omissions of a bank whose runs are remembered. Earlier ones remain in the totals.
 const MAX_RECENT: usize = 1_000;
 
 /// Why a lesson was left out. The order of the variants is part of the stored format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum OmissionReason {
+pub enum OmissionReason {
     PrivateWord,
     Personal,
     Invalid,
@@ -46,7 +47,7 @@ struct Omissions {
     recent: Vec<Omission>,
 }
 
-pub(crate) struct LeftOut<'a>(pub(super) &'a Ingest);
+pub struct LeftOut<'a>(pub(super) &'a Ingest);
 
 impl LeftOut<'_> {
     /// Durable. The same `text` of the same source counts once.

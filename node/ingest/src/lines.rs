@@ -9,10 +9,9 @@ mod tests;
 
 use std::ops::Range;
 
+use folklore_recall::line_body;
 use serde::{Deserialize, Serialize};
 use similar::{Algorithm, DiffOp, DiffTag, capture_diff_slices};
-
-pub(crate) use crate::recall::rules::line_body as body;
 
 /// A line that keeps this share of another's words, in their order, may be its next version.
 const MIN_KEPT: f32 = 0.5;
@@ -22,7 +21,7 @@ const MIN_SHARED: f32 = 0.6;
 const MIN_KEPT_IF_MOVED: f32 = 0.8;
 
 /// A list's new text, with the lines that it may have been made from.
-pub(crate) struct Rewrite<'a> {
+pub struct Rewrite<'a> {
     pub new: Vec<&'a str>,
     /// The lines of the lessons that it replaces.
     pub old: Vec<&'a str>,
@@ -32,7 +31,7 @@ pub(crate) struct Rewrite<'a> {
 
 /// Where a line belongs in the version that was stored without it.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(crate) struct LinePosition {
+pub struct LinePosition {
     /// The lines that stand in for it. An empty range is the position of a new line.
     stand_ins: Range<usize>,
     indent: usize,
@@ -42,8 +41,8 @@ pub(crate) struct LinePosition {
 }
 
 /// A text with an approved line in it.
-pub(crate) struct Inserted {
-    pub text: String,
+pub struct Inserted {
+    pub(crate) text: String,
     pub replaced: Vec<String>,
 }
 
@@ -81,17 +80,17 @@ impl Rewrite<'_> {
 
 impl LinePosition {
     /// For a line whose place was never noted: before the next step if it has a number, and otherwise last.
-    pub fn guess(line: &str, text: &str) -> Self {
+    pub(crate) fn guess(line: &str, text: &str) -> Self {
         let is_later_step = |other: &str| number(line).zip(number(other)).is_some_and(|(own, other)| other > own);
         let at = text.lines().position(is_later_step).unwrap_or(text.lines().count());
         Self { stand_ins: at..at, ..Self::default() }
     }
 
     /// Puts `line` into `current`, a later version of `base`, which is the text that this place refers to.
-    pub fn insert(&self, line: &str, base: &str, current: &str) -> Inserted {
+    pub(crate) fn insert(&self, line: &str, base: &str, current: &str) -> Inserted {
         let base = Vec::from_iter(base.lines());
         let lines = Vec::from_iter(current.lines());
-        if lines.iter().any(|other| body(other) == body(line)) {
+        if lines.iter().any(|other| line_body(other) == line_body(line)) {
             return Inserted { text: current.to_owned(), replaced: Vec::new() };
         }
         let successors = successors(&base, &lines, &[]);
@@ -155,7 +154,7 @@ fn successors(old: &[&str], new: &[&str], preferred: &[usize]) -> Vec<Option<usi
 }
 
 fn marker(line: &str) -> &str {
-    &line[..line.trim_end().len().saturating_sub(body(line).len())]
+    &line[..line.trim_end().len().saturating_sub(line_body(line).len())]
 }
 
 fn number(line: &str) -> Option<u32> {
@@ -165,7 +164,7 @@ fn number(line: &str) -> Option<u32> {
 /// `line` with the number of `other`, if both have one.
 fn numbered_like(line: &str, other: &str) -> String {
     if number(line).is_some() && number(other).is_some() {
-        format!("{}{}", marker(other), body(line))
+        format!("{}{}", marker(other), line_body(line))
     } else {
         line.to_owned()
     }
@@ -173,7 +172,7 @@ fn numbered_like(line: &str, other: &str) -> String {
 
 /// Keeps the signs, because `>` and `<` make different rules.
 fn key(line: &str) -> String {
-    let parts = body(line).split_whitespace().map(|part| part.trim_end_matches(['.', ',', ';', ':']));
+    let parts = line_body(line).split_whitespace().map(|part| part.trim_end_matches(['.', ',', ';', ':']));
     Vec::from_iter(parts).join(" ").to_lowercase()
 }
 
@@ -182,35 +181,35 @@ fn digest(line: &str) -> String {
 }
 
 /// Whether two lines differ at most in their numbers in the list, their case and their punctuation.
-pub(crate) fn is_same(one: &str, other: &str) -> bool {
+pub fn is_same(one: &str, other: &str) -> bool {
     key(one) == key(other)
 }
 
-pub(crate) fn words(text: &str) -> Vec<String> {
+pub fn words(text: &str) -> Vec<String> {
     let word = regex::regex!(r"[\w--\p{Han}--\p{Hiragana}--\p{Katakana}]+|\w");
     word.find_iter(text).map(|found| found.as_str().to_lowercase()).collect()
 }
 
 /// Whether a text has the words of `phrase` in a row, in any case.
-pub(crate) fn has_phrase(text: &str, phrase: &str) -> bool {
+pub fn has_phrase(text: &str, phrase: &str) -> bool {
     let phrase = words(phrase);
     !phrase.is_empty() && words(text).windows(phrase.len()).any(|window| window == phrase)
 }
 
 /// The share of `old`'s words that `new` has in the same order.
 fn kept_share(old: &str, new: &str) -> f32 {
-    let old = words(body(old));
-    let ops = capture_diff_slices(Algorithm::Myers, &old, &words(body(new)));
+    let old = words(line_body(old));
+    let ops = capture_diff_slices(Algorithm::Myers, &old, &words(line_body(new)));
     let is_kept = |op: &&DiffOp| op.tag() == DiffTag::Equal;
     let kept: usize = ops.iter().filter(is_kept).map(|op| op.old_range().len()).sum();
     kept as f32 / old.len().max(1) as f32
 }
 
 /// Whether `new` has most of the words of `old`.
-pub(crate) fn echoes(new: &str, old: &str) -> bool {
+pub fn echoes(new: &str, old: &str) -> bool {
     kept_share(old, new) >= MIN_SHARED
 }
 
-pub(crate) fn are_wordings(one: &str, other: &str) -> bool {
+pub fn are_wordings(one: &str, other: &str) -> bool {
     is_same(one, other) || (echoes(one, other) && echoes(other, one))
 }

@@ -3,20 +3,17 @@
 use std::{collections::BTreeMap, path::Path, sync::Arc, time::Duration};
 
 use folklore_fixes::tags::Tags;
+use folklore_pacing::timing;
+use folklore_privacy::{Operator, PromptAndTools, Supplied};
 use folklore_protocol::{BankId, Evidence, Lesson, LessonDraft};
 use folklore_store::learn;
+use folklore_workspace::{Anchor, Checkout, Project, ProjectHistory, anchors, named_in, tracked_lines};
 use parking_lot::Mutex;
-
-use crate::{
-    privacy::sanitize::{Operator, PromptAndTools, Supplied},
-    timing,
-    workspace::project::{Anchor, Checkout, Project, ProjectHistory, anchors, tracked_lines},
-};
 
 /// How long a commit waits for the search of one checkout.
 const SEARCH_LIMIT: Duration = Duration::from_secs(2);
 
-pub(super) struct Origins {
+pub(crate) struct Origins {
     projects: ProjectHistory,
     operators: Mutex<BTreeMap<BankId, Arc<Operator>>>,
     /// System prompts are only in memory, so those from before the daemon's start are lost.
@@ -97,7 +94,7 @@ impl Origins {
             let Some(project) = self.projects.working_tree(&tags) else { continue };
             let Some(tag) = project.tags().into_iter().find(|tag| tags.contains(tag)) else { continue };
             let named: BTreeMap<usize, Vec<Anchor>> =
-                indexes.into_iter().map(|index| (index, anchors::named_in(&lessons[index].0.content))).collect();
+                indexes.into_iter().map(|index| (index, named_in(&lessons[index].0.content))).collect();
             for (index, present) in Checkout::new(&project.root, timing::wait(SEARCH_LIMIT)).having(named) {
                 let (lesson, evidence) = &mut lessons[index];
                 anchors::record(lesson, &tag, &present, evidence);

@@ -2,18 +2,19 @@
 
 use std::mem::take;
 
+use folklore_banks::local_bank;
 use folklore_fixes::tags::CORRECTION;
 use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonId, Record};
+use folklore_scope::personal::words_from_prompt;
 use folklore_store::storage::{
     bank::{Batch, ClaimOutcome},
     jobs::Settings,
 };
 
 use super::{dedup::Deduplicator, error::Result, import_history::ImportLog, writer::Ingest};
-use crate::{banks::engine::local_bank, privacy::personal::words_from_prompt};
 
 /// The rules that a pipeline has taken from prompts. They go to the local bank, whichever bank gets its other lessons.
-pub(super) struct PersonalRules<'a> {
+pub(crate) struct PersonalRules<'a> {
     ingest: &'a Ingest,
     pub bank: BankId,
     pub dedup: Deduplicator<'a>,
@@ -50,7 +51,7 @@ impl<'a> PersonalRules<'a> {
 }
 
 /// A sentence from a prompt that this node has taught in a bank that can be shared.
-pub(crate) struct SharedRule {
+pub struct SharedRule {
     pub id: LessonId,
     pub bank_name: String,
     pub words: String,

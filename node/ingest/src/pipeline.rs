@@ -6,8 +6,20 @@ use std::{
     mem::take,
 };
 
+use folklore_api::{self as api, Ask};
+use folklore_banks::{
+    Shards,
+    archive::{self, MAX_GROUP},
+};
 use folklore_fixes::tags::{CORRECTION, Tags, UNCONFIRMED};
+use folklore_model_jobs::{InductionPlan, JobPlan, Work, trace};
+use folklore_privacy::{Caller, Redactions, Strictness, Supplied, readers};
 use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonId, Outcome, RunDigest, canonical::shorten};
+use folklore_recall::Update;
+use folklore_scope::{
+    environment::{self, environment_of},
+    personal,
+};
 use folklore_store::{
     catalogue::Analysis,
     learn::{self, Draft, Induced},
@@ -19,9 +31,9 @@ use folklore_store::{
         runs::{RunRow, RunStored, log::EndOfRun},
     },
 };
+use folklore_workspace::notes;
 
 use super::{
-    SourceId,
     damage::redact_whole,
     dedup::{Deduplicator, Repeat},
     dry_run::DryRun,
@@ -34,25 +46,7 @@ use super::{
     transcripts, unattended,
     writer::Ingest,
 };
-use crate::{
-    api::{self, Ask},
-    banks::{
-        archive::{self, MAX_GROUP},
-        shards::Shards,
-    },
-    environment::{self, environment_of},
-    learning::{
-        induction::trace,
-        job_plan::JobPlan,
-        worker::{InductionPlan, Work},
-    },
-    privacy::{
-        personal, readers,
-        sanitize::{Caller, Redactions, Strictness, Supplied},
-    },
-    recall::sightings,
-    workspace::notes,
-};
+use crate::SourceId;
 
 /// Runs of one task that the rules contrast.
 const MAX_CONTRASTED: usize = 64;
@@ -64,11 +58,11 @@ const NO_PERSONAL_BANK: &str = "a standing instruction in its prompts may be per
 
 /// What a pipeline did since its report was last taken.
 #[derive(Debug, Default)]
-pub(crate) struct PipelineReport {
+pub struct PipelineReport {
     /// Lessons that this node taught for the first time.
     pub lessons: Vec<Lesson>,
     /// Known lessons seen in another run.
-    pub strengthened: Vec<LessonId>,
+    pub(crate) strengthened: Vec<LessonId>,
     /// Texts dropped as duplicates.
     pub replaced: Vec<api::Replaced>,
     pub no_lesson: Vec<api::NoLesson>,
@@ -102,7 +96,7 @@ impl PipelineReport {
         }
     }
 
-    pub(super) fn explain(&mut self, run: impl Into<String>, reason: impl ToString) {
+    pub(crate) fn explain(&mut self, run: impl Into<String>, reason: impl ToString) {
         self.no_lesson.push(api::NoLesson { run: run.into(), reason: reason.to_string() });
     }
 }
@@ -112,7 +106,7 @@ const UNJUDGED: &str = "it has no outcome label and judging is off, so the model
     outcome, unless it is trivial: see --outcomes";
 
 /// A series of atomic writes to one bank. Runs passed to it must already be sanitized.
-pub(crate) struct Pipeline<'a> {
+pub struct Pipeline<'a> {
     ingest: &'a Ingest,
     bank: BankId,
     dedup: Deduplicator<'a>,
@@ -129,15 +123,15 @@ pub(crate) struct Pipeline<'a> {
     jobs: Vec<Work>,
     reserved: Option<Queued>,
     /// Locked from deduplication to commit, so concurrent runs cannot each create the same recovery lesson.
-    sightings: Option<sightings::Update<'a>>,
-    pub(super) dry: Option<DryRun>,
+    sightings: Option<Update<'a>>,
+    pub(crate) dry: Option<DryRun>,
     /// Present in an import.
-    pub(super) log: Option<&'a ImportLog<'a>>,
-    pub(super) report: PipelineReport,
+    pub(crate) log: Option<&'a ImportLog<'a>>,
+    pub(crate) report: PipelineReport,
 }
 
 impl<'a> Pipeline<'a> {
-    pub(super) fn new(ingest: &'a Ingest, bank: BankId) -> Self {
+    pub(crate) fn new(ingest: &'a Ingest, bank: BankId) -> Self {
         Self {
             ingest,
             bank,
@@ -158,7 +152,7 @@ impl<'a> Pipeline<'a> {
     }
 
     /// Stages runs with the lessons or jobs that each yields by itself. `rows`, `runs` and `plans` are parallel.
-    pub(super) fn add_runs(&mut self, rows: Vec<RunRow>, runs: &[Run], plans: &[JobPlan], backend: &ExtractorBackend) {
+    pub(crate) fn add_runs(&mut self, rows: Vec<RunRow>, runs: &[Run], plans: &[JobPlan], backend: &ExtractorBackend) {
         if self.dry.is_none() {
             for (row, run) in rows.iter().zip(runs) {
                 self.ingest.results().link_transcript(row.digest, run);
@@ -252,7 +246,7 @@ impl<'a> Pipeline<'a> {
     }
 
     /// Stages only the lessons that rest on a run's outcome.
-    pub fn extract_labelled(&mut self, run: &Run) {
+    pub(crate) fn extract_labelled(&mut self, run: &Run) {
         let mut drafts = learn::from_run(run, &|id| self.ingest.injected_lesson(id)).lessons;
         drafts.retain(|draft| !is_label_free(&draft.fields));
         self.add_drafts(drafts, [run]);
@@ -343,7 +337,7 @@ impl<'a> Pipeline<'a> {
     }
 
     /// Like [`Self::contrast`], for the stored runs of a task.
-    pub(super) fn contrast_task(&mut self, task: &str) -> Result<()> {
+    pub(crate) fn contrast_task(&mut self, task: &str) -> Result<()> {
         let runs = self.load_runs(&self.contrast_group(task, MAX_CONTRASTED))?;
         if !runs.is_empty() {
             self.contrast(&runs);
@@ -352,13 +346,13 @@ impl<'a> Pipeline<'a> {
     }
 
     /// The job that has a model contrast a task's runs, if the task has both outcomes.
-    pub(super) fn contrast_job(&self, task: &str, plan: &InductionPlan) -> Option<Work> {
+    pub(crate) fn contrast_job(&self, task: &str, plan: &InductionPlan) -> Option<Work> {
         let group = self.contrast_group(task, MAX_GROUP);
         (!group.is_empty()).then(|| plan.work(self.bank, Ask::Contrast, group))
     }
 
     /// Whether a model has done this job before, with the outcomes that the runs have now.
-    pub(super) fn was_done(&self, work: &Work) -> bool {
+    pub(crate) fn was_done(&self, work: &Work) -> bool {
         let outcomes: Vec<_> = work.runs.iter().map(|run| self.outcome(run).unwrap_or(Outcome::Unknown)).collect();
         self.ingest.induction.was_compared(work, &outcomes)
     }
@@ -387,12 +381,12 @@ impl<'a> Pipeline<'a> {
     }
 
     /// The outcome of a staged or stored run.
-    pub(super) fn outcome(&self, run: &RunDigest) -> Option<Outcome> {
+    pub(crate) fn outcome(&self, run: &RunDigest) -> Option<Outcome> {
         self.pending_row(run).map(|row| row.outcome).or_else(|| self.ingest.store.run_outcome(run))
     }
 
     /// Loads runs, reporting corrupt ones. Empty if a dry run had no room to buffer one of them.
-    pub(super) fn load_runs(&mut self, digests: &[RunDigest]) -> Result<Vec<Run>> {
+    pub(crate) fn load_runs(&mut self, digests: &[RunDigest]) -> Result<Vec<Run>> {
         let mut runs = Vec::new();
         for digest in digests {
             let stored = self.ingest.store.run(digest)?;
@@ -445,7 +439,7 @@ impl<'a> Pipeline<'a> {
     }
 
     /// Stages a lesson from another system, unless this node has already taught or withdrawn it.
-    pub(super) fn add_imported(&mut self, prepared: PreparedLesson) {
+    pub(crate) fn add_imported(&mut self, prepared: PreparedLesson) {
         let PreparedLesson { lesson, evidence, text_hash, analysis } = prepared;
         let is_note = notes::is_note(&lesson.tags);
         if self.staged.contains(&lesson.id()) || self.dedup.is_claimed(&lesson.id()) {
@@ -455,7 +449,11 @@ impl<'a> Pipeline<'a> {
             self.report.duplicates += 1;
             return;
         }
-        let equal = if evidence.induced_by == api::EXPORTED { None } else { self.dedup.same_text(&lesson, text_hash) };
+        let equal = if evidence.induced_by == folklore_formats::EXPORTED {
+            None
+        } else {
+            self.dedup.same_text(&lesson, text_hash)
+        };
         self.analyses.extend(analysis);
         let lesson = self.merge(lesson, equal);
         if is_note {
@@ -465,7 +463,7 @@ impl<'a> Pipeline<'a> {
     }
 
     /// Stages an explicitly taught lesson, even a withdrawn or forgotten one. Returns the id that is claimed.
-    pub(super) fn add_taught(&mut self, lesson: Lesson, evidence: Evidence) -> LessonId {
+    pub(crate) fn add_taught(&mut self, lesson: Lesson, evidence: Evidence) -> LessonId {
         let equal = self.dedup.same_text(&lesson, text_hash(&lesson));
         let lesson = self.merge(lesson, equal);
         let id = lesson.id();
@@ -544,19 +542,19 @@ impl<'a> Pipeline<'a> {
     }
 
     /// The number of staged lessons and jobs.
-    pub(super) fn staged_items(&self) -> usize {
+    pub(crate) fn staged_items(&self) -> usize {
         self.lessons.len() + self.jobs.len()
     }
 
     /// Reserves queue slots for the staged jobs, once per commit. On error the jobs are dropped and the rest stays.
-    pub(super) fn reserve_jobs(&mut self) -> Result<(), QueueError> {
+    pub(crate) fn reserve_jobs(&mut self) -> Result<(), QueueError> {
         let induction = &self.ingest.induction;
         self.reserve_with(|jobs, now_ms| induction.jobs.queue(jobs, now_ms))
     }
 
     /// Like [`Self::reserve_jobs`], for a run that must be stored now. Old routine jobs make room, and an error is only
     /// reported, under the name `run`.
-    pub(super) fn reserve_run_jobs(&mut self, run: &str) {
+    pub(crate) fn reserve_run_jobs(&mut self, run: &str) {
         let induction = &self.ingest.induction;
         if let Err(error) = self.reserve_with(|jobs, now_ms| induction.queue_making_room(jobs, now_ms)) {
             self.report.explain(run, error);
@@ -584,7 +582,7 @@ impl<'a> Pipeline<'a> {
 
     /// Commits everything staged together with `settings` and `ending`. A full job queue commits nothing, because a
     /// run stored without its job would never be processed.
-    pub(super) fn commit(&mut self, mut settings: Settings, ending: Option<&EndOfRun>) -> Result<()> {
+    pub(crate) fn commit(&mut self, mut settings: Settings, ending: Option<&EndOfRun>) -> Result<()> {
         self.reserve_jobs()?;
         // The rules come first: an import that is repeated after a crash does not read a stored run again.
         match &mut self.rules {
@@ -599,7 +597,7 @@ impl<'a> Pipeline<'a> {
         if let Some(dry) = &mut self.dry {
             self.report.lessons.extend(lessons.into_iter().map(|(lesson, _)| lesson));
             self.report.runs += runs.len() as u64;
-            dry.sightings.extend(sightings.iter().flat_map(sightings::Update::settings));
+            dry.sightings.extend(sightings.iter().flat_map(Update::settings));
             runs.into_iter().for_each(|row| dry.store(row));
             return Ok(());
         }
@@ -616,7 +614,7 @@ impl<'a> Pipeline<'a> {
         self.staged.clear();
         self.dedup = Deduplicator::new(self.ingest, self.bank);
         settings.extend(reserved.iter().flat_map(Queued::settings));
-        settings.extend(sightings.iter().flat_map(sightings::Update::settings));
+        settings.extend(sightings.iter().flat_map(Update::settings));
         let claim =
             |(lesson, evidence): (Lesson, _)| (Claim::Taught { lesson_id: lesson.id(), evidence }, Some(lesson));
         let skip_if_taught = !self.reteach;

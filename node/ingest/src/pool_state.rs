@@ -1,27 +1,24 @@
-//! What the rounds of [pooling](super::pooling) remember. All of it follows from the cases and the banks' records.
+//! What the rounds of [pooling](crate::pooling) remember. All of it follows from the cases and the banks' records.
 
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
     time::Instant,
 };
 
+use folklore_precedents::{CaseId, CaseVersion, SetAside};
 use folklore_protocol::{AuthorId, BankId, LessonId};
+use folklore_recall::RecordCursor;
 use parking_lot::Mutex;
 
-use crate::{
-    precedents::{CaseId, SetAside, pooled::CaseVersion},
-    recall::record_cursor::RecordCursor,
-};
-
 #[derive(Default)]
-pub(super) struct Pools {
+pub(crate) struct Pools {
     pub state: Mutex<State>,
     /// Why each bank's pool lacks cases of this site. `doctor` does not wait for a round.
     pub shortfalls: Mutex<BTreeMap<BankId, Vec<String>>>,
 }
 
 #[derive(Default)]
-pub(super) struct State {
+pub(crate) struct State {
     /// The banks that have ever pooled.
     pub banks: BTreeMap<BankId, (Follower, Publisher)>,
     /// What the examples have been adjusted to.
@@ -29,7 +26,7 @@ pub(super) struct State {
     pub swept: Option<Instant>,
 }
 
-pub(super) struct Follower {
+pub(crate) struct Follower {
     pub bank: BankId,
     pub is_pooling: bool,
     /// `None` if all records must be read.
@@ -47,27 +44,27 @@ pub(super) struct Follower {
 
 /// One of this site's lessons whose erasure it has not requested.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) struct Publication {
+pub(crate) struct Publication {
     pub version: CaseVersion,
     pub state: Sent,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Sent {
+pub(crate) enum Sent {
     Current,
     Withdrawn,
     RemovedByCurator,
 }
 
 /// Another site's case that counts here.
-pub(super) struct Counted {
+pub(crate) struct Counted {
     pub site: AuthorId,
     pub pool_id: CaseId,
     pub graded_ms: u64,
 }
 
 #[derive(Default)]
-pub(super) struct Publisher {
+pub(crate) struct Publisher {
     /// The revisions of the site's cases and of its follower when they were last compared.
     pub compared: Option<(u64, u64)>,
     /// The newest first.

@@ -1,4 +1,4 @@
-//! Keeps the cases for [precedents](crate::precedents) in step with the banks: with their pools and their rollbacks.
+//! Keeps the cases for precedents in step with the banks: with their pools and their rollbacks.
 //!
 //! Each round compares the site's cases with the bank's records, and stores no state of its own, so an interrupted
 //! round loses nothing. `following` reads the records, and `publishing` writes this site's.
@@ -8,6 +8,9 @@ mod publishing;
 
 use std::time::{Duration, Instant};
 
+use folklore_api::{ApiResult, Check};
+use folklore_formats::brief;
+use folklore_pacing::{Pacer, timing};
 use folklore_store::storage::bank::BankInfo;
 use parking_lot::MutexGuard;
 use tokio::task::spawn_blocking;
@@ -16,12 +19,6 @@ use tokio_util::sync::CancellationToken;
 use super::{
     pool_state::{Follower, Publisher, State},
     writer::Ingest,
-};
-use crate::{
-    activity::Pacer,
-    api::{ApiResult, Check},
-    privacy::sanitize::brief,
-    timing,
 };
 
 const ROUND_INTERVAL: Duration = Duration::from_millis(500);
@@ -33,13 +30,13 @@ const PAUSE_FACTOR: u32 = 4;
 const MAX_PAUSE: Duration = Duration::from_secs(5);
 
 /// No round runs while this exists.
-pub(crate) struct PausedPooling<'a> {
+pub struct PausedPooling<'a> {
     ingest: &'a Ingest,
     state: MutexGuard<'a, State>,
 }
 
 /// Runs until `stop` is cancelled.
-pub(crate) async fn maintain_pools(ingest: Ingest, stop: CancellationToken) {
+pub async fn maintain_pools(ingest: Ingest, stop: CancellationToken) {
     let mut pacer = Pacer::new(ROUND_INTERVAL);
     let mut max_sleep = Duration::ZERO;
     while stop.run_until_cancelled(pacer.next_round(max_sleep)).await.is_some() {
@@ -61,8 +58,8 @@ pub(crate) async fn maintain_pools(ingest: Ingest, stop: CancellationToken) {
 }
 
 /// The pools of this node's banks.
-pub(crate) struct Pooling<'a> {
-    pub(super) ingest: &'a Ingest,
+pub struct Pooling<'a> {
+    pub(crate) ingest: &'a Ingest,
 }
 
 impl<'a> Pooling<'a> {

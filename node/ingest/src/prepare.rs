@@ -7,30 +7,29 @@ use std::{
     thread::{self, JoinHandle},
 };
 
+use folklore_privacy::{Redactions, public};
 use folklore_protocol::{Evidence, Lesson, LessonDraft};
 use folklore_store::{catalogue::Analysis, sameness::text_hash, storage::bank::Store};
 use rayon::prelude::*;
-
-use crate::privacy::{readers::public, sanitize::Redactions};
 
 /// Fewer lessons are not worth a parallel task.
 const MIN_LESSONS_PER_TASK: usize = 16;
 
 /// An item that was skipped; the import continues.
-pub(crate) struct Rejected {
+pub struct Rejected {
     pub source: String,
     pub reason: String,
 }
 
 /// A lesson as an importer read it.
-pub(super) struct RawLesson {
+pub(crate) struct RawLesson {
     pub source: String,
     pub fields: LessonDraft,
     pub evidence: Evidence,
 }
 
 /// A redacted and valid lesson.
-pub(super) struct PreparedLesson {
+pub(crate) struct PreparedLesson {
     pub lesson: Lesson,
     pub evidence: Evidence,
     pub text_hash: [u8; 32],
@@ -39,10 +38,10 @@ pub(super) struct PreparedLesson {
 }
 
 /// The result for each lesson in the order of the input, with what was redacted from it.
-pub(super) type PreparedBatch = Vec<(Result<PreparedLesson, Rejected>, Redactions)>;
+pub(crate) type PreparedBatch = Vec<(Result<PreparedLesson, Rejected>, Redactions)>;
 
 /// Prepares lessons for one bank.
-pub(super) struct Preparer {
+pub(crate) struct Preparer {
     pub store: Store,
     pub public_writer: Option<public::PublicRole>,
     pub is_dry_run: bool,
@@ -86,7 +85,7 @@ impl Preparer {
 
 /// The batch that is being prepared in the background, if any.
 #[derive(Default)]
-pub(super) struct Preparation(Option<JoinHandle<PreparedBatch>>);
+pub(crate) struct Preparation(Option<JoinHandle<PreparedBatch>>);
 
 impl Preparation {
     /// Waits for the batch.

@@ -1,22 +1,20 @@
-//! Turns this node's automatic withdrawals into [proposals](crate::recall::proposals) while changes need approval.
+//! Turns this node's automatic withdrawals into proposals while changes need approval.
 
+use folklore_api::ApiResult;
 use folklore_protocol::{BankId, Claim, Record};
+use folklore_recall::{Decision, RETIRED, follows_from_grades};
 use folklore_store::lesson_class::Classified;
 
-use super::{
-    Ingest,
-    retraction::{RETIRED, follows_from_grades},
-};
-use crate::{api::ApiResult, recall::decisions::Decision};
+use super::Ingest;
 
 /// The removals that wait for a bank's approval.
-pub(crate) struct ProposedRemovals<'a> {
-    pub(super) ingest: &'a Ingest,
+pub struct ProposedRemovals<'a> {
+    pub(crate) ingest: &'a Ingest,
 }
 
 impl ProposedRemovals<'_> {
     /// `claims`, with a proposal in place of each automatic withdrawal of an approved lesson.
-    pub(super) fn propose(&self, bank: &BankId, claims: Vec<Claim>) -> Vec<Claim> {
+    pub(crate) fn propose(&self, bank: &BankId, claims: Vec<Claim>) -> Vec<Claim> {
         if !claims.iter().any(is_automatic_removal) {
             return claims;
         }

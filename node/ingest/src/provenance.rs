@@ -1,7 +1,8 @@
-//! Answers which of this node's lessons cite a run, from the [index](super::provenance_index).
+//! Answers which of this node's lessons cite a run, from the [index](crate::provenance_index).
 
 use std::collections::BTreeMap;
 
+use folklore_banks::{Shards, archive::run_in_bank};
 use folklore_protocol::{BankId, LessonId, Outcome, RunDigest};
 use folklore_store::storage::error::ReadError;
 
@@ -9,12 +10,11 @@ use super::{
     provenance_index::{Claims, Coverage},
     writer::Ingest,
 };
-use crate::banks::{archive::run_in_bank, shards::Shards};
 
 /// The index of one bank. Runs are named by the digests that evidence cites, not by their storage keys.
-pub(crate) struct Provenance<'a> {
-    pub(super) ingest: &'a Ingest,
-    pub(super) bank: BankId,
+pub struct Provenance<'a> {
+    pub(crate) ingest: &'a Ingest,
+    pub(crate) bank: BankId,
 }
 
 impl Provenance<'_> {
@@ -28,7 +28,7 @@ impl Provenance<'_> {
 
     /// The lessons that this node has not withdrawn, with the outcome that they assumed. `cited` is `run` itself or a
     /// pair that includes it.
-    pub(super) fn live(&self, run: &RunDigest, cited: &RunDigest) -> Result<Vec<(LessonId, Outcome)>, ReadError> {
+    pub(crate) fn live(&self, run: &RunDigest, cited: &RunDigest) -> Result<Vec<(LessonId, Outcome)>, ReadError> {
         self.read(Some(run), |claims| {
             let taught = claims.taught.get(cited).into_iter().flatten();
             let live = taught.filter(|(lesson, (seq, _))| claims.withdrawal_after(lesson, *seq).is_none());
@@ -37,7 +37,7 @@ impl Provenance<'_> {
     }
 
     /// The lessons from a run that a later label, correction or undo has withdrawn, each with that run.
-    pub(super) fn retracted(&self) -> Result<Vec<(LessonId, RunDigest)>, ReadError> {
+    pub(crate) fn retracted(&self) -> Result<Vec<(LessonId, RunDigest)>, ReadError> {
         self.read(None, |claims| {
             let mut retracted = Vec::new();
             for (run, lessons) in &claims.taught {

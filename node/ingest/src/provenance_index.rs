@@ -5,17 +5,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_privacy::is_automatic;
 use folklore_protocol::{BankId, Claim, LessonId, Outcome, Record, RunDigest};
+use folklore_recall::is_retraction;
 use parking_lot::Mutex;
-
-use super::retraction::is_retraction;
-use crate::privacy::sanitize::is_automatic;
 
 /// An index that has not read its bank starts afresh at this size, so that a large import does not stay in memory.
 const MAX_RECENT: usize = 65_536;
 
 #[derive(Default)]
-pub(super) struct Claims {
+pub(crate) struct Claims {
     /// The sequence number of the latest claim that cites a run or a contrasted pair, and the outcome that it assumed.
     pub taught: BTreeMap<RunDigest, BTreeMap<LessonId, (u64, Outcome)>>,
     /// The sequence number of the latest withdrawal, and whether it is a retraction.
@@ -52,7 +51,7 @@ impl Claims {
 }
 
 #[derive(Default, PartialEq, Eq)]
-pub(super) enum Coverage {
+pub(crate) enum Coverage {
     /// The claims since the runs in `new_runs` were stored.
     #[default]
     Recent,
@@ -61,7 +60,7 @@ pub(super) enum Coverage {
 }
 
 #[derive(Default)]
-pub(super) struct BankIndex {
+pub(crate) struct BankIndex {
     pub claims: Claims,
     pub coverage: Coverage,
     /// Storage keys.
@@ -69,7 +68,7 @@ pub(super) struct BankIndex {
 }
 
 #[derive(Default)]
-pub(super) struct ProvenanceIndex(Mutex<BTreeMap<BankId, BankIndex>>);
+pub(crate) struct ProvenanceIndex(Mutex<BTreeMap<BankId, BankIndex>>);
 
 impl ProvenanceIndex {
     /// Adds this node's committed `records`, and the storage keys of the runs that were new in that commit.

@@ -5,16 +5,19 @@
 
 use std::path::{Path, PathBuf};
 
+use folklore_api::ApiResult;
+use folklore_config::private_files as files;
+use folklore_pacing::activity;
 use folklore_protocol::{BankId, LessonId};
-use folklore_store::run::digest_hex;
+use folklore_recall::MistakeId;
+use folklore_store::{integrity, run::digest_hex};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-use super::{ingest::WaitingLesson, source_id::SourceId};
-use crate::{activity, api::ApiResult, config::private_files as files, integrity, mistakes::MistakeId};
+use crate::{WaitingLesson, source_id::SourceId};
 
 /// The directory in a home.
-pub(crate) const DIR: &str = "episodes/questions";
+pub const DIR: &str = "episodes/questions";
 /// Beyond this, the oldest answered questions are deleted, and then the oldest open ones.
 const MAX_QUESTIONS: usize = 1_000;
 const ID_DIGITS: usize = 12;
@@ -24,7 +27,7 @@ const CONFIRMED_ID_DIGITS: usize = 4;
 /// Why a question was asked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Topic {
+pub enum Topic {
     /// The writer has asked it.
     Doubt,
     /// A fix waits, and the writer has asked nothing about it.
@@ -39,7 +42,7 @@ pub(crate) enum Topic {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Answer {
+pub enum Answer {
     Yes,
     No,
     /// The words are kept as a correction of the run.
@@ -47,7 +50,7 @@ pub(crate) enum Answer {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct KeptQuestion {
+pub struct KeptQuestion {
     pub bank: BankId,
     /// The tags of its run's projects and agent.
     pub tags: Vec<String>,
@@ -115,7 +118,7 @@ impl KeptQuestion {
 }
 
 /// All calls block, and a success is durable.
-pub(crate) struct Questions {
+pub struct Questions {
     dir: PathBuf,
     /// Held while files change.
     changing: Mutex<()>,

@@ -1,6 +1,10 @@
 //! Decides which values of a run its lessons must not repeat in a bank, and takes them out.
 
+use folklore_privacy::{
+    PromptAndTools, Redactions, RunPolicy, Strictness, Supplied, placeholder, public, recorded_name, routine,
+};
 use folklore_protocol::{BankId, Evidence, Lesson, LessonDraft};
+use folklore_scope::personal;
 use folklore_store::{learn::Draft, lesson_class::Classified, run::Run};
 
 use super::{
@@ -9,16 +13,10 @@ use super::{
     waiting::WaitingLesson,
     writer::Ingest,
 };
-use crate::privacy::{
-    personal,
-    readers::public,
-    run_policy::{RunPolicy, recorded_name},
-    sanitize::{PromptAndTools, Redactions, Strictness, Supplied, placeholder, routine},
-};
 
 /// Redacts lessons for the readers of a bank.
-pub(crate) struct Redaction<'a> {
-    pub(super) ingest: &'a Ingest,
+pub struct Redaction<'a> {
+    pub(crate) ingest: &'a Ingest,
 }
 
 impl Redaction<'_> {
@@ -46,7 +44,7 @@ impl Redaction<'_> {
         Ok(self.withhold(bank, draft, Supplied::default(), &mut Redactions::default())?.0)
     }
 
-    pub(super) fn withhold(
+    pub(crate) fn withhold(
         &self,
         bank: &BankId,
         draft: Draft,
@@ -62,7 +60,7 @@ impl Redaction<'_> {
 
     /// Takes people's addresses and dates of birth out of a lesson under strict redaction, as in a team's repository.
     /// A new fleet's lessons lose their customers' identifiers instead, and may need an address, such as that for returns.
-    pub(super) fn remove_personal_details(&self, bank: &BankId, draft: &mut LessonDraft, redactions: &mut Redactions) {
+    pub(crate) fn remove_personal_details(&self, bank: &BankId, draft: &mut LessonDraft, redactions: &mut Redactions) {
         let strictness = self.ingest.library.strictness(bank);
         let is_strict = matches!(strictness, Strictness::CustomerData | Strictness::CorrectionWords);
         if is_strict && !personal::is_personal(draft) && !draft.class().is_routine() {
@@ -71,7 +69,7 @@ impl Redaction<'_> {
     }
 
     /// A draft for the readers of `bank`, and all values that it must not repeat there.
-    pub(super) fn for_redaction(&self, bank: &BankId, draft: Draft, mut supplied: Supplied) -> (Draft, Supplied) {
+    pub(crate) fn for_redaction(&self, bank: &BankId, draft: Draft, mut supplied: Supplied) -> (Draft, Supplied) {
         self.ingest.values.recent().add_to(&mut supplied);
         let draft = Draft { fields: self.for_readers(bank, draft.fields, &draft.evidence), ..draft };
         let supplied = self.unknown_to_readers(bank, &draft.fields, supplied);
@@ -79,7 +77,7 @@ impl Redaction<'_> {
     }
 
     /// A lesson as the readers of `bank` may see it.
-    pub(super) fn for_readers(&self, bank: &BankId, draft: LessonDraft, evidence: &Evidence) -> LessonDraft {
+    pub(crate) fn for_readers(&self, bank: &BankId, draft: LessonDraft, evidence: &Evidence) -> LessonDraft {
         match self.public_writer(bank) {
             Some(writer) => writer.publishes(draft, evidence),
             None => draft,
@@ -87,7 +85,7 @@ impl Redaction<'_> {
     }
 
     /// `supplied`, without what the readers of a lesson in `bank` have. Those of a public bank have nothing.
-    pub(super) fn unknown_to_readers(&self, bank: &BankId, lesson: &LessonDraft, mut supplied: Supplied) -> Supplied {
+    pub(crate) fn unknown_to_readers(&self, bank: &BankId, lesson: &LessonDraft, mut supplied: Supplied) -> Supplied {
         supplied.set_strictness(self.ingest.library.strictness(bank));
         if self.ingest.library.is_fleet_bank(bank) {
             supplied.set_fleet();

@@ -2,21 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_banks::archive;
 use folklore_protocol::{BankId, Claim, LessonId, Outcome, RunDigest};
+use folklore_recall::{RETRACTED_CONTRAST, RETRACTED_SINGLE, UNDONE, is_retraction};
 use folklore_store::learn;
 
-use super::{
-    SourceId,
-    error::Result,
-    extract::is_label_free,
-    retraction::{RETRACTED_CONTRAST, RETRACTED_SINGLE, UNDONE, is_retraction},
-    writer::Ingest,
-};
-use crate::banks::archive;
+use super::{error::Result, extract::is_label_free, writer::Ingest};
+use crate::SourceId;
 
 /// A change of a run's outcome.
 #[derive(Debug)]
-pub(super) struct Relabel {
+pub(crate) struct Relabel {
     /// The digest that evidence cites, not the storage key.
     pub run: RunDigest,
     /// The task's storage key.
@@ -26,7 +22,7 @@ pub(super) struct Relabel {
 }
 
 /// Finds the lessons that changes of labels invalidate.
-pub(super) struct Retractions<'a> {
+pub(crate) struct Retractions<'a> {
     ingest: &'a Ingest,
     bank: BankId,
     is_dry_run: bool,
@@ -91,7 +87,7 @@ impl<'a> Retractions<'a> {
 }
 
 /// Whether this node's latest claim on a lesson is a retraction. A forgotten lesson never counts as retracted.
-pub(super) fn was_retracted(ingest: &Ingest, bank: &BankId, lesson: &LessonId) -> bool {
+pub(crate) fn was_retracted(ingest: &Ingest, bank: &BankId, lesson: &LessonId) -> bool {
     if ingest.catalogue.teaches(bank, lesson) || ingest.store.is_forgotten(lesson) {
         return false;
     }
@@ -104,7 +100,7 @@ pub(super) fn was_retracted(ingest: &Ingest, bank: &BankId, lesson: &LessonId) -
 }
 
 /// Whether a lesson is withdrawn only because imports were undone, here or by other members.
-pub(super) fn was_undone(ingest: &Ingest, bank: &BankId, lesson: &LessonId) -> bool {
+pub(crate) fn was_undone(ingest: &Ingest, bank: &BankId, lesson: &LessonId) -> bool {
     let records = ingest.catalogue.claims(bank, lesson).unwrap_or_default();
     let mut reasons = records.iter().filter_map(|record| match record.claim() {
         Claim::Withdrawn { reason, .. } => Some(reason),

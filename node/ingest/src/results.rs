@@ -2,31 +2,23 @@
 
 use std::collections::BTreeMap;
 
+use folklore_api::ApiResult;
 use folklore_fixes::tags::Tags;
 use folklore_formats::session_id;
 use folklore_protocol::{
     BankId, LessonId, Outcome, RunDigest,
     results::{LessonResults, is_graded_run_due, is_ungraded_run_due},
 };
+use folklore_recall::{BankView, results_key, verdicts_key};
+use folklore_scripts::ScriptReport;
+use folklore_stats::{BankLesson, CallOutcome, Counted, RunKey};
 use folklore_store::{run::Run, storage::runs::RunRow};
 
 use super::{Ingest, IngestError, error::Result};
-use crate::{
-    api::ApiResult,
-    recall::{
-        results::BankView,
-        routine_record::{results_key, verdicts_key},
-    },
-    scripts::inner_steps::ScriptReport,
-    stats::{
-        routine_calls::CallOutcome,
-        run_ledger::{BankLesson, Counted, RunKey},
-    },
-};
 
 /// This node's counts of runs for their lessons.
-pub(crate) struct Results<'a> {
-    pub(super) ingest: &'a Ingest,
+pub struct Results<'a> {
+    pub(crate) ingest: &'a Ingest,
 }
 
 impl Results<'_> {
@@ -139,7 +131,7 @@ impl Results<'_> {
     }
 
     /// Lets the label of an imported transcript count for the lessons that hooks gave its conversation.
-    pub(super) fn link_transcript(&self, digest: RunDigest, run: &Run) {
+    pub(crate) fn link_transcript(&self, digest: RunDigest, run: &Run) {
         // A subagent's transcript has the session's id, but not its outcome.
         let Some(session) = session_id(run).filter(|_| !run.tags.has("subagent")) else { return };
         if let Err(error) = self.ingest.library.ledger.link_session(session, digest) {
@@ -148,7 +140,7 @@ impl Results<'_> {
     }
 
     /// Recounts the runs that get an outcome with these rows.
-    pub(super) fn recount(&self, rows: &[RunRow]) -> Result<()> {
+    pub(crate) fn recount(&self, rows: &[RunRow]) -> Result<()> {
         for row in rows {
             // The store keeps an outcome that the row does not expect to replace.
             let stored = self.ingest.store.run_outcome(&row.digest).unwrap_or(Outcome::Unknown);
@@ -171,14 +163,14 @@ impl Results<'_> {
     }
 
     /// Publishes all that a bank lacks, for a node that may never start again. Returns whether it lacked anything.
-    pub(crate) fn publish_last(&self, bank: &BankId) -> ApiResult<bool> {
+    pub fn publish_last(&self, bank: &BankId) -> ApiResult<bool> {
         let has_readers = self.has_other_authors(bank);
         self.publish_all(bank, |results| has_readers || graded_runs(results) > 0)
     }
 
     /// Continues from the results that have returned from peers after a restore, and publishes the sums. Returns whether
     /// there were any to publish.
-    pub(crate) fn recover(&self) -> ApiResult<bool> {
+    pub fn recover(&self) -> ApiResult<bool> {
         let mut has_published = false;
         for bank in self
             .ingest

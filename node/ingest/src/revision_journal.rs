@@ -23,7 +23,7 @@ use super::error::Result;
 
 /// A decision that is being put together.
 #[derive(Default)]
-pub(super) struct OpenRevision {
+pub(crate) struct OpenRevision {
     /// What will be signed, by its shard and its maker.
     pub parts: BTreeMap<(BankId, Maker), Revision>,
     /// The journal's entries for it.
@@ -31,14 +31,14 @@ pub(super) struct OpenRevision {
 }
 
 /// The place of a lesson that is about to be taught: its revision, and the lessons that it replaces.
-pub(crate) struct NewVersion {
-    pub(super) open_revision: Option<Arc<Mutex<OpenRevision>>>,
-    pub(super) parents: Vec<LessonId>,
+pub struct NewVersion {
+    pub(crate) open_revision: Option<Arc<Mutex<OpenRevision>>>,
+    pub(crate) parents: Vec<LessonId>,
 }
 
 /// One step of an unsigned revision. It is a stored format, and holds only ids.
 #[derive(Serialize, Deserialize)]
-pub(super) enum Entry {
+pub(crate) enum Entry {
     /// This node teaches `version` in place of `parents`.
     Version { shard: BankId, version: LessonId, parents: Vec<LessonId> },
     /// Changes whose claims were all in the entry's own commit.
@@ -47,7 +47,7 @@ pub(super) enum Entry {
 
 /// The number of an entry's setting.
 #[derive(Clone, Copy)]
-pub(super) struct Slot(usize);
+pub(crate) struct Slot(usize);
 
 impl Slot {
     fn all() -> impl Iterator<Item = Self> {
@@ -65,7 +65,7 @@ impl Slot {
 }
 
 #[derive(Default)]
-pub(super) struct RevisionJournal {
+pub(crate) struct RevisionJournal {
     /// Held from the choice of free slots until they are written.
     appending: Mutex<()>,
 }

@@ -4,27 +4,27 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use folklore_api::{ApiError, ApiResult};
 use folklore_protocol::{
     BankId, Claim, Lesson, LessonId,
     rulebook::{Change, Loss, Maker, Revision},
 };
+use folklore_recall::reason_for;
 use folklore_store::storage::{bank::Batch, jobs::Settings};
 use parking_lot::Mutex;
 
 use super::{
     Ingest,
     error::Result,
-    retraction::reason_for,
     revision_journal::{Entry, NewVersion, OpenRevision, RevisionJournal},
 };
-use crate::api::{ApiError, ApiResult};
 
 /// Keeps an entry of the journal within a setting.
 const CHANGES_PER_ENTRY: usize = 256;
 
 /// Signs the revisions of rules.
-pub(crate) struct Revisions<'a> {
-    pub(super) ingest: &'a Ingest,
+pub struct Revisions<'a> {
+    pub(crate) ingest: &'a Ingest,
 }
 
 impl Revisions<'_> {
@@ -53,8 +53,8 @@ impl Revisions<'_> {
     }
 
     /// Signs all changes that `work` makes through the given handle as one revision, also if it fails midway. Until
-    /// then they are in the [journal](super::revision_journal).
-    pub fn in_one<T>(&self, work: impl FnOnce(&Ingest) -> ApiResult<T>) -> ApiResult<T> {
+    /// then they are in the [journal](crate::revision_journal).
+    pub(crate) fn in_one<T>(&self, work: impl FnOnce(&Ingest) -> ApiResult<T>) -> ApiResult<T> {
         if self.ingest.open_revision.is_some() {
             return work(self.ingest);
         }
@@ -83,7 +83,10 @@ impl Revisions<'_> {
 
     /// Within [`Self::in_one`], takes over the journal's entries. Call it only while no other revision is open.
     /// `finish_version` gets a new version's shard, id and parents, and does what follows its teaching.
-    pub fn resume(&self, finish_version: impl Fn(&BankId, LessonId, &[LessonId]) -> ApiResult<()>) -> ApiResult<()> {
+    pub(crate) fn resume(
+        &self,
+        finish_version: impl Fn(&BankId, LessonId, &[LessonId]) -> ApiResult<()>,
+    ) -> ApiResult<()> {
         let Some(open) = &self.ingest.open_revision else { return Ok(()) };
         let entries = RevisionJournal::read(&self.ingest.store);
         for (_, entry) in &entries {
@@ -112,13 +115,13 @@ impl Revisions<'_> {
     }
 
     /// What [`Ingest::for_version`] needs to teach a lesson in place of `parents`, as a step of the open revision.
-    pub fn new_version(&self, parents: Vec<LessonId>) -> NewVersion {
+    pub(crate) fn new_version(&self, parents: Vec<LessonId>) -> NewVersion {
         NewVersion { open_revision: self.ingest.open_revision.clone(), parents }
     }
 
     /// Has `commit` store a lesson's teaching with the given settings. Within [`Self::in_one`], those have the
     /// journal's entry for it, if it is a rule or continues one.
-    pub(super) fn commit_version(
+    pub(crate) fn commit_version(
         &self,
         shard: &BankId,
         version: LessonId,
@@ -137,7 +140,7 @@ impl Revisions<'_> {
 
     /// Within [`Self::in_one`], journals that a stored version replaces `parents`, unless its teaching has done that.
     /// Call it before any claim says so.
-    pub fn announce_version(&self, shard: &BankId, version: LessonId, parents: &[LessonId]) -> ApiResult<()> {
+    pub(crate) fn announce_version(&self, shard: &BankId, version: LessonId, parents: &[LessonId]) -> ApiResult<()> {
         let Some(open) = &self.ingest.open_revision else { return Ok(()) };
         let covers = |entry: &Entry| match entry {
             Entry::Version { shard: its_shard, version: its_version, parents: its_parents } => {

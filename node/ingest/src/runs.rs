@@ -2,6 +2,9 @@
 
 use std::slice;
 
+use folklore_banks::archive;
+use folklore_model_jobs::JobPlan;
+use folklore_privacy::{Redactions, restore_proposed};
 use folklore_protocol::{BankId, Lesson, LessonId, Outcome, RunDigest};
 use folklore_store::{
     run::{MAX_STEP_TEXT_BYTES, Run},
@@ -12,15 +15,10 @@ use folklore_store::{
 };
 
 use super::{error::Result, extract::ExtractorBackend, pipeline::PipelineReport, relabel, unattended, writer::Ingest};
-use crate::{
-    banks::archive,
-    learning::job_plan::JobPlan,
-    privacy::sanitize::{Redactions, restore_proposed},
-};
 
 /// Takes sanitized runs through the pipeline.
-pub(crate) struct RunIngest<'a> {
-    pub(super) ingest: &'a Ingest,
+pub struct RunIngest<'a> {
+    pub(crate) ingest: &'a Ingest,
 }
 
 impl RunIngest<'_> {

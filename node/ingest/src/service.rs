@@ -15,44 +15,12 @@
 //! | [`Revisions`], [`ProposedRemovals`] | sign the changes of rules |
 //! | [`WriteTokens`] | limits what a token's holder may claim |
 
-mod bulk;
-mod damage;
-mod dedup;
-mod dry_run;
-mod error;
-mod examples;
-mod extract;
-mod import_history;
-mod imports;
-mod jobs;
-mod left_out;
-mod origins;
-mod personal;
-mod pipeline;
-mod pool_state;
-mod pooling;
-mod prepare;
-mod proposed_removals;
-mod provenance;
-mod provenance_index;
-mod redaction;
-mod relabel;
-mod results;
-mod revision_journal;
-mod revisions;
-mod runs;
-mod signer;
-mod sources;
-mod streaks;
-mod transcripts;
-pub(crate) mod unattended;
-pub(crate) mod upload;
-mod value_log;
-mod waiting;
-mod write_tokens;
-mod writer;
-
+use folklore_api as api;
+use folklore_banks::Shards;
+use folklore_model_jobs::Completion;
+use folklore_privacy::{Redactions, Supplied, is_automatic};
 use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonDraft, LessonId};
+use folklore_scripts::routine;
 use folklore_store::{
     learn::Draft,
     lesson_class::Classified,
@@ -63,42 +31,11 @@ use folklore_store::{
     },
 };
 
-pub(crate) use self::{
-    bulk::{Bulk, MAX_REPORTED},
-    damage::RedactionLoss,
-    dry_run::prompt_view,
-    error::IngestError,
-    examples::{ExampleRow, GradedCase, GradedRun, LiveCase, OldExamples},
-    extract::{ExtractorBackend, is_label_free},
-    import_history::{DIR as IMPORTS_DIR, ImportLog, LoggedImport, RecentImports, Reflected},
-    jobs::JobOutput,
-    left_out::{LeftOut, OmissionReason},
-    personal::SharedRule,
-    pipeline::{Pipeline, PipelineReport},
-    pooling::maintain_pools,
-    prepare::Rejected,
-    provenance::Provenance,
-    revision_journal::NewVersion,
-    sources::{LessonSources, LinkedLesson, Relation},
-    transcripts::is_continued,
-    waiting::{
-        DIR as WAITING_DIR, DISCARDED_DIR, Doubts, LessonPlacement, WaitingBanks, WaitingLesson, WaitingLessons,
-    },
-    writer::Ingest,
-};
-use self::{
-    error::Result, examples::Examples, pooling::Pooling, proposed_removals::ProposedRemovals, redaction::Redaction,
-    results::Results, revisions::Revisions, runs::RunIngest, write_tokens::WriteTokens,
-};
-pub(crate) use super::source_id::SourceId;
-use super::worker::Completion;
-pub(crate) use crate::recall::retraction::{CORRECTED, OUTDATED, RETIRED, UNDONE, is_retraction};
 use crate::{
-    api,
-    banks::shards::Shards,
-    privacy::sanitize::{Redactions, Supplied, is_automatic},
-    recall::retraction,
-    scripts::routine,
+    bulk::Bulk, error::Result, examples::Examples, extract::ExtractorBackend, import_history::ImportLog,
+    jobs::JobOutput, left_out::LeftOut, pipeline::Pipeline, pooling::Pooling, proposed_removals::ProposedRemovals,
+    provenance::Provenance, redaction::Redaction, results::Results, revisions::Revisions, runs::RunIngest,
+    sources::LessonSources, waiting::WaitingLessons, write_tokens::WriteTokens, writer::Ingest,
 };
 
 const LESSONS_PER_COMMIT: usize = 256;
@@ -138,7 +75,7 @@ impl Ingest {
 
     /// Whether an import or its undo, rather than a person, withdrew a lesson.
     pub fn was_retracted(&self, bank: &BankId, lesson: &LessonId) -> bool {
-        relabel::was_retracted(self, bank, lesson)
+        crate::relabel::was_retracted(self, bank, lesson)
     }
 
     /// This node's lessons in a bank, by the runs that their evidence cites.
@@ -259,7 +196,7 @@ impl Ingest {
     }
 
     /// Commits claims and their lessons atomically. The lessons must have been redacted before.
-    pub fn claim_together(&self, bank: &BankId, claims: Vec<(Claim, Option<Lesson>)>) -> Result<()> {
+    pub(crate) fn claim_together(&self, bank: &BankId, claims: Vec<(Claim, Option<Lesson>)>) -> Result<()> {
         self.commit(bank, Batch { claims, ..Batch::default() }, &Settings::new(), None).map(drop)
     }
 
@@ -281,6 +218,6 @@ impl Ingest {
 
     /// Commits a model's output and says what becomes of its job.
     pub fn complete_job(&self, id: &JobId, output: JobOutput) -> Result<Completion> {
-        jobs::complete(self, id, output)
+        crate::jobs::complete(self, id, output)
     }
 }

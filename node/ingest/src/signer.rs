@@ -4,7 +4,7 @@ use aws_lc_rs::signature::Ed25519KeyPair;
 use folklore_protocol::{Keypair, Signature};
 
 /// The same key, which makes the same signatures faster.
-pub(super) fn accelerated(key: Keypair) -> Keypair {
+pub(crate) fn accelerated(key: Keypair) -> Keypair {
     match Ed25519KeyPair::from_seed_and_public_key(&key.seed(), &key.author().0) {
         Ok(fast) => key.with_signer(move |message| sign(&fast, message)),
         Err(error) => {

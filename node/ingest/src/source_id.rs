@@ -3,14 +3,13 @@
 use std::fmt;
 
 use data_encoding::HEXLOWER;
+use folklore_precedents::CaseId;
 use folklore_protocol::RunDigest;
 use serde::{Deserialize, Serialize};
 
-use crate::precedents::CaseId;
-
 /// A run or conversation on this node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) enum SourceId {
+pub enum SourceId {
     /// A finished run, by its storage key.
     Run(RunDigest),
     /// A conversation of hooks or the gateway, by a hash of its id.

@@ -2,7 +2,9 @@
 //!
 //! The links are settings of the store. They hold only hashes, and are never replicated.
 
+use folklore_privacy::is_automatic;
 use folklore_protocol::{BankId, Claim, History, LessonId, RunDigest, canonical};
+use folklore_recall::Recipients;
 use folklore_store::{
     lesson_class::Classified,
     storage::{bank::MAX_SETTING_BYTES, jobs::Settings},
@@ -10,7 +12,7 @@ use folklore_store::{
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{error::Result, writer::Ingest};
-use crate::{learning::source_id::SourceId, privacy::sanitize::is_automatic, recall::Recipients};
+use crate::source_id::SourceId;
 
 /// The confirmations of a lesson that get a link. Later ones show only in its published count.
 const MAX_CONFIRMATIONS: usize = 24;
@@ -21,13 +23,13 @@ const MAX_IDS: usize = 8;
 
 /// What a source did for a lesson.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Relation {
+pub enum Relation {
     Wrote,
     Confirmed,
 }
 
 /// A lesson that a source wrote or confirmed.
-pub(crate) struct LinkedLesson {
+pub struct LinkedLesson {
     pub bank: BankId,
     pub lesson: LessonId,
     pub relation: Relation,
@@ -55,7 +57,7 @@ impl Link {
 }
 
 /// The links of this node. A parameter `ids` names one source.
-pub(crate) struct LessonSources<'a>(pub(super) &'a Ingest);
+pub struct LessonSources<'a>(pub(super) &'a Ingest);
 
 impl LessonSources<'_> {
     /// Notes that a source supports a lesson. A link to a new writer replaces the lesson's earlier links.
@@ -97,7 +99,7 @@ impl LessonSources<'_> {
     }
 
     /// Moves the links of a run to the longer version that replaces it.
-    pub(super) fn continue_run(&self, old: RunDigest, new: RunDigest) -> Result<()> {
+    pub(crate) fn continue_run(&self, old: RunDigest, new: RunDigest) -> Result<()> {
         let old = SourceId::Run(old);
         for LinkedLesson { bank, lesson, .. } in self.lessons_of(&old) {
             self.update(&bank, &lesson, |links| {
@@ -171,7 +173,7 @@ impl LessonSources<'_> {
     }
 
     /// Like [`Self::has_other_support`], for a source that wrote the lesson and may have no link.
-    pub(super) fn outlasts_writer(&self, bank: &BankId, lesson: &LessonId, ids: &[SourceId]) -> Result<bool> {
+    pub(crate) fn outlasts_writer(&self, bank: &BankId, lesson: &LessonId, ids: &[SourceId]) -> Result<bool> {
         let mut links = self.links(bank, lesson);
         add_writer(&mut links, ids);
         take_back(&mut links, ids);

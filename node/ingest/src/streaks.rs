@@ -8,7 +8,7 @@ const MAX_STREAKS: usize = 16_384;
 
 /// For each situation, the answer that has lately differed from the current one, and in how many passes in a row.
 #[derive(Default)]
-pub(super) struct Streaks(HashMap<SituationKey, (blake3::Hash, u32)>);
+pub(crate) struct Streaks(HashMap<SituationKey, (blake3::Hash, u32)>);
 
 impl Streaks {
     pub fn end(&mut self, key: SituationKey) {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use folklore_banks::archive;
 use folklore_fixes::step::StepStatus;
 use folklore_formats::session_id;
 use folklore_protocol::{Outcome, RunDigest};
@@ -10,22 +11,20 @@ use folklore_store::{
     storage::{bank::Store, runs::RunRow},
 };
 
-use crate::banks::archive;
-
 /// Stored runs that a new one is compared with. Only unrelated files of the same name can have more.
 const MAX_VERSIONS: usize = 8;
 
 type TranscriptId = [u8; 16];
 
 /// How a run relates to a stored version of its transcript.
-pub(super) enum Version {
+pub(crate) enum Version {
     Extends { stored: RunDigest, is_private: bool },
     Outdated,
 }
 
 /// The stored runs that can still grow, for the tasks of one import.
 #[derive(Default)]
-pub(super) struct Transcripts(BTreeSet<(TranscriptId, RunDigest)>);
+pub(crate) struct Transcripts(BTreeSet<(TranscriptId, RunDigest)>);
 
 impl Transcripts {
     /// Indexes the stored runs of `task`, given the first run of it that the import reads.
@@ -62,7 +61,7 @@ impl Transcripts {
 }
 
 /// Whether `store` holds a longer version of the transcript in `row`.
-pub(crate) fn is_continued(store: &Store, row: &RunRow) -> bool {
+pub fn is_continued(store: &Store, row: &RunRow) -> bool {
     let Ok(old) = archive::decode(row) else { return false };
     let digests = store.run_digests_of_task(&row.task_key);
     let mut runs = digests.iter().filter_map(|digest| archive::load(store, digest).ok());
@@ -81,7 +80,7 @@ fn transcript_id(run: &Run) -> TranscriptId {
 }
 
 /// Identifies a run when counting how often a lesson was seen. A session counts once, however it grows.
-pub(super) fn sighting_id(run: &Run) -> Vec<u8> {
+pub(crate) fn sighting_id(run: &Run) -> Vec<u8> {
     if session_id(run).is_some() { transcript_id(run).to_vec() } else { run.digest().to_vec() }
 }
 

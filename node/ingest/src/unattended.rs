@@ -6,19 +6,13 @@ use folklore_fixes::{
     step::exited_observation,
     tags::UNCONFIRMED,
 };
+use folklore_model_jobs::{is_bare_message, is_refusal, tool_of};
+use folklore_privacy::{is_function_word, pieces, placeholder, restore_proposed};
 use folklore_protocol::{Lesson, LessonDraft};
+use folklore_recall::triggers::set_phrases;
 use folklore_store::{
     learn::{self, Draft, Given},
     run::{Run, Step},
-};
-
-use crate::{
-    learning::obstacle::{is_bare_message, is_refusal, tool_of},
-    privacy::sanitize::{
-        placeholder, restore_proposed,
-        words::{is_function_word, pieces},
-    },
-    recall::triggers::set_phrases,
 };
 
 /// Marks a fix for a result that did not look like a failure. Only a trigger phrase can find such a result.
@@ -31,7 +25,7 @@ const MIN_SHARED_WORD_BYTES: usize = 3;
 const MAX_ACKNOWLEDGEMENT_WORDS: usize = 2;
 
 /// Adds a caveat to a fix that its run does not establish. A fix for an unmarked error also gets a trigger phrase.
-pub(super) fn as_observation(lesson: &Lesson, allows_placeholders: bool) -> Option<Lesson> {
+pub(crate) fn as_observation(lesson: &Lesson, allows_placeholders: bool) -> Option<Lesson> {
     let mut fields = LessonDraft { content: format!("{}\n{CAVEAT}", lesson.content), ..lesson.fields().clone() };
     if fields.tags.iter().any(|tag| tag == UNMARKED_ERROR) {
         let phrase = if allows_placeholders {
@@ -49,7 +43,7 @@ pub(super) fn as_observation(lesson: &Lesson, allows_placeholders: bool) -> Opti
 
 /// Puts an ellipsis for what redaction took from a lesson's quoted error, its title and its task, which differs from
 /// case to case anyway. Returns false if the advice itself has lost more than a credential.
-pub(super) fn elide_quoted_holes(lesson: &mut LessonDraft) -> bool {
+pub(crate) fn elide_quoted_holes(lesson: &mut LessonDraft) -> bool {
     let advice = FixAdvice::parse(&lesson.content).map_or(lesson.content.as_str(), |fix| fix.remedy);
     if placeholder::holes(advice).chain(placeholder::holes(&lesson.not_when)).next().is_some() {
         return false;
@@ -62,7 +56,7 @@ pub(super) fn elide_quoted_holes(lesson: &mut LessonDraft) -> bool {
 
 /// Removes the request that a lesson quotes as its example, and the agent's reason for declining it. Both describe
 /// one caller, even if they have no word that looks private.
-pub(super) fn drop_quotations(lesson: &mut LessonDraft) {
+pub(crate) fn drop_quotations(lesson: &mut LessonDraft) {
     if let Some(advice) = lesson_text::before_reason(&lesson.content) {
         lesson.content = format!("{advice} in an earlier run.");
     }
@@ -77,7 +71,7 @@ pub(super) fn drop_quotations(lesson: &mut LessonDraft) {
 /// The call is no lookup, and was answered with a sentence. The agent then called another tool, and the very same call
 /// got another answer. A result that merely changes, as a status does, shows nothing. So the sentence must name that
 /// tool, or be worded as a refusal while the later answer is not, or give way to a plain result after a change.
-pub(crate) fn refused_call(steps: &[&Step]) -> Option<usize> {
+pub fn refused_call(steps: &[&Step]) -> Option<usize> {
     let (retry, earlier) = steps.split_last()?;
     let tool = tool_of(retry).filter(|tool| !is_lookup(tool))?;
     let at = earlier.iter().rposition(|step| step.action == retry.action)?;
@@ -100,7 +94,7 @@ pub(crate) fn refused_call(steps: &[&Step]) -> Option<usize> {
 }
 
 /// The fixes that the rules find once the [refused calls](refused_call) of a run count as failures.
-pub(super) fn unmarked_fixes(run: &Run, given: Given<'_>) -> Vec<Draft> {
+pub(crate) fn unmarked_fixes(run: &Run, given: Given<'_>) -> Vec<Draft> {
     let steps: Vec<&Step> = run.steps.iter().collect();
     let refused: Vec<usize> = (1..=steps.len()).filter_map(|end| refused_call(&steps[..end])).collect();
     if refused.is_empty() {
@@ -120,13 +114,13 @@ pub(super) fn unmarked_fixes(run: &Run, given: Given<'_>) -> Vec<Draft> {
 }
 
 /// All that the rules find in a run that has no outcome.
-pub(super) fn fixes_in(run: &Run, given: Given<'_>) -> Vec<LessonDraft> {
+pub(crate) fn fixes_in(run: &Run, given: Given<'_>) -> Vec<LessonDraft> {
     let drafts = learn::from_run(run, given).lessons.into_iter().chain(unmarked_fixes(run, given));
     drafts.map(|draft| draft.fields).collect()
 }
 
 /// Whether the rules find a fix in `run` that they do not find in its first `known` steps.
-pub(crate) fn has_new_fix(mut run: Run, known: usize) -> bool {
+pub fn has_new_fix(mut run: Run, known: usize) -> bool {
     restore_proposed(&mut run.steps);
     let found = fixes_in(&run, &|_| None);
     run.steps.truncate(known);
@@ -145,6 +139,6 @@ fn is_lookup(tool: &str) -> bool {
 }
 
 /// Whether the agent of a run worked only with tools, and never with a shell.
-pub(crate) fn has_only_tool_calls(run: &Run) -> bool {
+pub fn has_only_tool_calls(run: &Run) -> bool {
     run.steps.iter().all(|step| !step.is_call() || tool_of(step).is_some())
 }

@@ -7,6 +7,11 @@ use std::{
     sync::Arc,
 };
 
+use folklore_api::{
+    ApiError, ApiResult, ImportRequest, MAX_UPLOAD_BYTES, MAX_UPLOAD_FILES, ModelRequest, NoteOrigin, UploadFile,
+    UploadManifest,
+};
+use folklore_formats::brief;
 use tempfile::TempDir;
 use tokio::{
     fs,
@@ -14,29 +19,21 @@ use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
 };
 
-use crate::{
-    api::{
-        ApiError, ApiResult, ImportRequest, MAX_UPLOAD_BYTES, MAX_UPLOAD_FILES, ModelRequest, NoteOrigin, UploadFile,
-        UploadManifest, json,
-    },
-    privacy::sanitize::brief,
-};
-
-pub(crate) const DIR: &str = "uploads.tmp";
+pub const DIR: &str = "uploads.tmp";
 /// Bounds the disk space that staged files take.
 const MAX_CONCURRENT: usize = 4;
 const MAX_MANIFEST_BYTES: u64 = 4 * 1024 * 1024;
 const MAX_DEPTH: usize = 32;
 
 /// The staging area of a home.
-pub(crate) struct Uploads {
+pub struct Uploads {
     dir: PathBuf,
     slots: Arc<Semaphore>,
 }
 
 impl Uploads {
     /// Deletes files that a crash left behind: they are not redacted.
-    pub(crate) fn open(home: &Path) -> io::Result<Self> {
+    pub fn open(home: &Path) -> io::Result<Self> {
         let dir = std::path::absolute(home.join(DIR))?;
         if let Err(error) = std::fs::remove_dir_all(&dir)
             && error.kind() != ErrorKind::NotFound
@@ -47,11 +44,7 @@ impl Uploads {
     }
 
     /// Streams the files of `manifest` from `body` to disk.
-    pub(crate) async fn stage(
-        &self,
-        manifest: UploadManifest,
-        mut body: impl AsyncBufRead + Unpin,
-    ) -> ApiResult<Upload> {
+    pub async fn stage(&self, manifest: UploadManifest, mut body: impl AsyncBufRead + Unpin) -> ApiResult<Upload> {
         validate(&manifest)?;
         let _slot = self.slots.clone().try_acquire_owned().map_err(|_| {
             ApiError::unavailable(format!("{MAX_CONCURRENT} uploads are already in progress: try again later"))
@@ -74,7 +67,7 @@ impl Uploads {
 }
 
 /// Staged files, which are deleted when this is dropped.
-pub(crate) struct Upload {
+pub struct Upload {
     dir: TempDir,
     manifest: UploadManifest,
     _slot: OwnedSemaphorePermit,
@@ -82,12 +75,12 @@ pub(crate) struct Upload {
 
 impl Upload {
     /// The directories of the outcomes table and of the files.
-    pub(crate) fn directories(&self) -> [PathBuf; 2] {
+    pub fn directories(&self) -> [PathBuf; 2] {
         ["outcomes", "files"].map(|name| self.dir.path().join(name))
     }
 
     /// The import of the staged files.
-    pub(crate) fn request(&self) -> ImportRequest {
+    pub fn request(&self) -> ImportRequest {
         let UploadManifest {
             files,
             outcomes,
@@ -125,13 +118,13 @@ impl Upload {
     }
 
     /// Where the staged notes came from.
-    pub(crate) fn notes(&self) -> BTreeMap<PathBuf, NoteOrigin> {
+    pub fn notes(&self) -> BTreeMap<PathBuf, NoteOrigin> {
         let [_, dir] = self.directories();
         self.manifest.files.iter().filter_map(|file| Some((dir.join(&file.name), file.note.clone()?))).collect()
     }
 
     /// Deletes the files without blocking the runtime.
-    pub(crate) async fn remove(self) {
+    pub async fn remove(self) {
         if let Err(error) = fs::remove_dir_all(self.dir.path()).await {
             tracing::warn!(%error, "cannot delete an upload");
         }
@@ -139,7 +132,7 @@ impl Upload {
 }
 
 /// Reads the first line of an upload.
-pub(crate) async fn read_manifest(body: impl AsyncBufRead + Unpin) -> ApiResult<UploadManifest> {
+pub async fn read_manifest(body: impl AsyncBufRead + Unpin) -> ApiResult<UploadManifest> {
     let mut line = Vec::new();
     body.take(MAX_MANIFEST_BYTES).read_until(b'\n', &mut line).await.map_err(failed)?;
     if !line.starts_with(b"{") || !line.ends_with(b"\n") {
@@ -147,7 +140,7 @@ pub(crate) async fn read_manifest(body: impl AsyncBufRead + Unpin) -> ApiResult<
             "an upload starts with its manifest: a JSON object on one line of at most {MAX_MANIFEST_BYTES} bytes"
         )));
     }
-    json::read(&line).map_err(|error| ApiError::bad_request(format!("invalid manifest: {error}")))
+    folklore_formats::json::read(&line).map_err(|error| ApiError::bad_request(format!("invalid manifest: {error}")))
 }
 
 fn validate(manifest: &UploadManifest) -> ApiResult<()> {

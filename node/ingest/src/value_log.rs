@@ -8,20 +8,17 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_config::private_files::{self, FileError};
 use folklore_fixes::ErrorSignature;
+use folklore_privacy::{RecentValue, RecentValues};
+use folklore_stats::LineLog;
 use folklore_store::run::Step;
 use parking_lot::Mutex;
-
-use crate::{
-    config::private_files::{self, FileError},
-    privacy::sanitize::{RecentValue, RecentValues},
-    stats::line_log::LineLog,
-};
 
 /// A longer file is rewritten without its repeated and evicted values.
 const MAX_LINES: usize = 4_096;
 
-pub(crate) struct ValueLog {
+pub struct ValueLog {
     path: PathBuf,
     state: Mutex<State>,
 }
@@ -34,7 +31,7 @@ struct State {
 }
 
 impl ValueLog {
-    pub fn open(home: &Path) -> Self {
+    pub(crate) fn open(home: &Path) -> Self {
         let path = home.join("episodes").join("values.jsonl");
         let (log, values) = LineLog::open::<RecentValue>(path.clone());
         let mut state = State { recent: RecentValues::default(), log, conversations: HashSet::new() };

@@ -9,38 +9,31 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_config::private_files as files;
+use folklore_pacing::activity;
 use folklore_protocol::{BankId, Evidence, LessonDraft, LessonId};
-use folklore_store::{example::agent::name_in, learn::Draft};
+use folklore_recall::kind_of_work::work_tags;
+use folklore_scope::{self as scope, StatedScope, environment::environment_of};
+use folklore_store::{example::agent::name_in, integrity, learn::Draft};
 use serde::{Deserialize, Serialize};
 
-use super::{
-    SourceId,
-    error::{IngestError, Result},
-};
-use crate::{
-    activity,
-    config::private_files as files,
-    environment::environment_of,
-    integrity,
-    learning::lines::LinePosition,
-    recall::kind_of_work::work_tags,
-    scope::{self, StatedScope},
-};
+use super::error::{IngestError, Result};
+use crate::{SourceId, lines::LinePosition};
 
 /// The directory in a home.
-pub(crate) const DIR: &str = "episodes/waiting";
-pub(crate) const DISCARDED_DIR: &str = "episodes/discarded";
+pub const DIR: &str = "episodes/waiting";
+pub const DISCARDED_DIR: &str = "episodes/discarded";
 /// Beyond this, the oldest decision is forgotten.
 const MAX_DISCARDED: usize = 500;
 /// Beyond this, a job with another such lesson fails until it is retried.
 const MAX_WAITING: usize = 1_000;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct WaitingLesson {
+pub struct WaitingLesson {
     pub bank: BankId,
     /// Redacted, except for `words`.
     pub fields: LessonDraft,
-    pub evidence: Evidence,
+    pub(crate) evidence: Evidence,
     pub words: Vec<String>,
     /// Whether it would lose none of `words` in a bank that removes only secrets.
     pub is_whole_if_declared: bool,
@@ -65,7 +58,7 @@ pub(crate) struct WaitingLesson {
 }
 
 /// Why a text waits.
-pub(crate) struct Doubts {
+pub struct Doubts {
     /// The words that redaction would take.
     pub words: Vec<String>,
     /// Any other reason, as in "destroys data".
@@ -74,7 +67,7 @@ pub(crate) struct Doubts {
 
 /// Where a reflection's lesson goes.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct LessonPlacement {
+pub struct LessonPlacement {
     /// The project's tags, the main one first.
     pub projects: Vec<String>,
     pub scope: StatedScope,
@@ -116,16 +109,16 @@ impl WaitingLesson {
         self.fields.tags.iter().chain(self.placement.iter().flat_map(|it| &it.projects)).cloned().collect()
     }
 
-    pub fn draft(&self) -> Draft {
+    pub(crate) fn draft(&self) -> Draft {
         Draft { fields: self.fields.clone(), evidence: self.evidence.clone() }
     }
 }
 
 /// The bank of each file that has been counted, or `None` for a damaged one. A file's bank never changes.
 #[derive(Default)]
-pub(crate) struct WaitingBanks(BTreeMap<String, Option<BankId>>);
+pub struct WaitingBanks(BTreeMap<String, Option<BankId>>);
 
-pub(crate) struct WaitingLessons {
+pub struct WaitingLessons {
     waiting: Folder,
     discarded: Folder,
 }
@@ -134,7 +127,7 @@ pub(crate) struct WaitingLessons {
 struct Folder(PathBuf);
 
 impl WaitingLessons {
-    pub(super) fn new(home: &Path) -> Self {
+    pub(crate) fn new(home: &Path) -> Self {
         Self { waiting: Folder(home.join(DIR)), discarded: Folder(home.join(DISCARDED_DIR)) }
     }
 

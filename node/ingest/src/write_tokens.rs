@@ -1,11 +1,19 @@
 //! Decides what a write token may commit to a bank whose changes need approval.
 //!
 //! Every token signs with the node's key, so other sites cannot tell its claims from the operator's. The node therefore
-//! checks each claim before it signs: a lesson becomes a [proposal](crate::recall::proposals), and a claim that would
+//! checks each claim before it signs: a lesson becomes a proposal, and a claim that would
 //! take effect at once is refused. Runs and grades are not checked here, because what they teach is a proposal anyway.
 
+use folklore_api::Check;
 use folklore_fixes::tags::{FOLDS_PREFIX, PROPOSES_PREFIX, SUPERSEDES_PREFIX, Tags};
+use folklore_formats::brief;
+use folklore_privacy::is_automatic;
 use folklore_protocol::{BankId, Claim, Lesson, LessonId, State, Verdict};
+use folklore_recall::{follows_from_grades, has_decisions, is_decision, wording::bank_argument};
+use folklore_scope::{
+    EXCEPTION_PREFIX,
+    personal::{EXCEPTION_TAG, bank_tag},
+};
 use folklore_store::{
     example,
     lesson_class::Classified,
@@ -15,19 +23,6 @@ use folklore_store::{
 use super::{
     Ingest,
     error::{IngestError, Result},
-    retraction::follows_from_grades,
-};
-use crate::{
-    api::Check,
-    privacy::{
-        personal::{EXCEPTION_TAG, bank_tag},
-        sanitize::{brief, is_automatic},
-    },
-    recall::{
-        decisions::{has_decisions, is_decision},
-        results::wording::bank_argument,
-    },
-    scope::EXCEPTION_PREFIX,
 };
 
 /// The `induced_by` of an agent's lesson. Earlier releases also keep such a lesson waiting.
@@ -36,13 +31,13 @@ const WITHDRAW: &str = "withdraw or replace a lesson";
 const CHANGE_EXCEPTION: &str = "add or end this site's exception to one of its rules";
 
 /// The limits on what the holder of a write token may claim.
-pub(crate) struct WriteTokens<'a> {
-    pub(super) ingest: &'a Ingest,
+pub struct WriteTokens<'a> {
+    pub(crate) ingest: &'a Ingest,
 }
 
 impl WriteTokens<'_> {
     /// Returns `batch` as this handle's caller may sign it, or refuses all of it.
-    pub(super) fn restrict(&self, bank: &BankId, mut batch: Batch) -> Result<Batch> {
+    pub(crate) fn restrict(&self, bank: &BankId, mut batch: Batch) -> Result<Batch> {
         if !self.ingest.is_write_token || batch.claims.is_empty() {
             return Ok(batch);
         }

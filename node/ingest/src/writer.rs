@@ -2,7 +2,13 @@
 
 use std::{collections::BTreeMap, path::Path, sync::Arc};
 
+use folklore_banks::{EngineHandle, Shards, is_within, local_bank, published};
+use folklore_config::Home;
+use folklore_model_jobs::Induction;
+use folklore_privacy::PromptAndTools;
 use folklore_protocol::{Admission, AuthorId, BankId, Claim, Denial, Incoming, Keypair, LessonDraft, LessonId};
+use folklore_recall::Library;
+use folklore_stats::{Metrics, Usage};
 use folklore_store::{
     catalogue::{Analysis, Catalogue},
     replica::Replica,
@@ -25,52 +31,41 @@ use super::{
     streaks::Streaks,
     value_log::ValueLog,
 };
-use crate::{
-    banks::{
-        engine::{self, EngineHandle, local_bank},
-        shards::{Shards, is_within},
-    },
-    config::home::Home,
-    learning::worker::Induction,
-    privacy::sanitize::PromptAndTools,
-    recall::Library,
-    stats::{metrics::Metrics, usage::Usage},
-};
 
 /// The handles that a local write needs, and the only holder of the signing key. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Ingest {
+pub struct Ingest {
     key: Arc<Keypair>,
-    pub(super) store: Store,
-    pub(super) catalogue: Arc<Catalogue>,
+    pub(crate) store: Store,
+    pub(crate) catalogue: Arc<Catalogue>,
     engine: EngineHandle,
     metrics: Arc<Metrics>,
-    pub(super) induction: Arc<Induction>,
+    pub(crate) induction: Arc<Induction>,
     /// The values that recent steps supplied, which no agent's lesson may repeat.
     pub values: Arc<ValueLog>,
-    pub(super) origins: Arc<Origins>,
-    pub(super) home: Arc<Path>,
-    pub(super) provenance: Arc<ProvenanceIndex>,
+    pub(crate) origins: Arc<Origins>,
+    pub(crate) home: Arc<Path>,
+    pub(crate) provenance: Arc<ProvenanceIndex>,
     /// Held while the links between a lesson and its sources change.
-    pub(super) linking: Arc<Mutex<()>>,
+    pub(crate) linking: Arc<Mutex<()>>,
     /// Held while examples are compared with the bank and committed.
-    pub(super) example_streaks: Arc<Mutex<Streaks>>,
-    pub(super) pools: Arc<Pools>,
-    pub(super) library: Library,
+    pub(crate) example_streaks: Arc<Mutex<Streaks>>,
+    pub(crate) pools: Arc<Pools>,
+    pub(crate) library: Library,
     pub imports: Arc<Imports>,
     /// Held from reading this node's unpublished results until they are committed.
-    pub(super) publishing: Arc<Mutex<()>>,
+    pub(crate) publishing: Arc<Mutex<()>>,
     /// Whether its lessons count as imported rather than learned.
-    pub(super) is_import: bool,
-    /// Whether the caller has only a write token, which a bank's approval [restricts](super::write_tokens).
-    pub(super) is_write_token: bool,
+    pub(crate) is_import: bool,
+    /// Whether the caller has only a write token, which a bank's approval [restricts](crate::write_tokens).
+    pub(crate) is_write_token: bool,
     /// Whether the local bank is the caller's, so that it can keep what is personal.
     keeps_personal: bool,
     /// Collects the changes of rules instead of signing each by itself.
-    pub(super) open_revision: Option<Arc<Mutex<OpenRevision>>>,
+    pub(crate) open_revision: Option<Arc<Mutex<OpenRevision>>>,
     /// The lessons whose place a lesson takes that this handle teaches.
-    pub(super) parents: Vec<LessonId>,
-    pub(super) revision_journal: Arc<RevisionJournal>,
+    pub(crate) parents: Vec<LessonId>,
+    pub(crate) revision_journal: Arc<RevisionJournal>,
 }
 
 impl Ingest {
@@ -152,7 +147,7 @@ impl Ingest {
     }
 
     /// The id of the local bank, whether or not it exists yet.
-    pub fn local_bank_id(&self) -> BankId {
+    pub(crate) fn local_bank_id(&self) -> BankId {
         let existing = self.store.banks().into_iter().find(local_bank::is_local);
         existing.unwrap_or_else(|| local_bank::info(&self.key)).id
     }
@@ -235,7 +230,7 @@ impl Ingest {
             Some(id) if !self.store.has_lesson(&id) && self.catalogue.teaches(&bank, &id) => None,
             _ => Some((record, body)),
         });
-        self.engine.event_blocking(engine::published(bank, records))?;
+        self.engine.event_blocking(published(bank, records))?;
         Ok(commit.outcome)
     }
 
@@ -260,7 +255,7 @@ impl Ingest {
     }
 
     /// Commits a batch, settings and the end of a run atomically. Durable on return.
-    pub(super) fn commit(
+    pub(crate) fn commit(
         &self,
         bank: &BankId,
         batch: Batch,
@@ -272,7 +267,7 @@ impl Ingest {
 
     /// Like [`Self::commit`]. `stamp_ms` is the timestamp of the import that the batch belongs to, and `analyses`
     /// are those that it prepared.
-    pub(super) fn commit_at(
+    pub(crate) fn commit_at(
         &self,
         bank: &BankId,
         batch: Batch,
@@ -303,7 +298,7 @@ impl Ingest {
         if !commit.records.is_empty() {
             self.metrics.committed();
             self.metrics.usage.committed(*bank, &commit.records, self.is_import);
-            self.engine.event_blocking(engine::published(*bank, commit.records))?;
+            self.engine.event_blocking(published(*bank, commit.records))?;
         }
         Ok(commit.outcome)
     }

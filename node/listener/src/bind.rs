@@ -2,10 +2,10 @@
 
 use std::{io, net::SocketAddr};
 
+use folklore_api::ApiError;
 use tokio::net::TcpListener;
 
-use super::connections;
-use crate::api::ApiError;
+use crate::connections;
 
 /// Failure to bind the HTTP listener.
 #[derive(Debug, thiserror::Error)]

@@ -7,24 +7,21 @@ use axum::{
     http::{HeaderValue, StatusCode, header},
     response::{IntoResponse, Response},
 };
+use folklore_api::{ApiError, ApiResult, ErrorBody};
+use folklore_formats::json::strip_bom;
 use futures::StreamExt;
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::time::{self, Instant};
-
-use crate::api::{
-    ApiError, ApiResult, ErrorBody,
-    json::{self, strip_bom},
-};
 
 const MIN_BYTES_PER_SECOND: u32 = 8 * 1024;
 /// How far a client may fall behind the minimum rate. This is also the longest pause.
 const MAX_LAG: Duration = Duration::from_secs(5);
 const DISCARD_TIMEOUT: Duration = Duration::from_secs(2);
 
-pub(super) type HttpReply = Result<Response, RequestError>;
+pub type HttpReply = Result<Response, RequestError>;
 
 #[derive(Debug, thiserror::Error)]
-pub(super) enum RequestError {
+pub enum RequestError {
     #[error(transparent)]
     Api(#[from] ApiError),
     #[error("the request is longer than {0} bytes, the limit: make it shorter")]
@@ -48,7 +45,7 @@ impl From<RequestError> for Response {
 }
 
 /// A request body. Dropping it [discards](discard) the rest.
-pub(super) struct LimitedBody {
+pub struct LimitedBody {
     chunks: Option<BodyDataStream>,
     limit: usize,
     /// `Content-Length`, or 0.
@@ -113,14 +110,15 @@ impl Drop for LimitedBody {
 }
 
 /// Briefly reads a refused body in the background, so that its sender gets the error instead of a connection reset.
-pub(super) fn discard(mut chunks: BodyDataStream) {
+pub fn discard(mut chunks: BodyDataStream) {
     let drain = async move { while let Some(Ok(_)) = chunks.next().await {} };
     tokio::spawn(async { time::timeout(DISCARD_TIMEOUT, drain).await });
 }
 
 /// Parses a JSON request. An empty body is `{}`.
-pub(super) fn parse_json<Q: DeserializeOwned>(bytes: &[u8]) -> ApiResult<Q> {
-    json::read(json_object(bytes)?).map_err(|error| ApiError::bad_request(format!("invalid request: {error}")))
+pub fn parse_json<Q: DeserializeOwned>(bytes: &[u8]) -> ApiResult<Q> {
+    folklore_formats::json::read(json_object(bytes)?)
+        .map_err(|error| ApiError::bad_request(format!("invalid request: {error}")))
 }
 
 /// serde would also accept an array of field values, which would make field order part of the API.
@@ -132,27 +130,27 @@ fn json_object(bytes: &[u8]) -> ApiResult<&[u8]> {
     }
 }
 
-pub(super) fn to_json<R: Serialize>(response: &R) -> ApiResult<String> {
+pub fn to_json<R: Serialize>(response: &R) -> ApiResult<String> {
     serde_json::to_string(response).map_err(|error| ApiError::failed(format!("cannot serialise the response: {error}")))
 }
 
 /// A successful response with this JSON text.
-pub(super) fn json_response(text: impl Into<Body>) -> Response {
+pub fn json_response(text: impl Into<Body>) -> Response {
     with_type(StatusCode::OK, "application/json", text.into())
 }
 
 /// A successful JSON response.
-pub(super) fn reply<R: Serialize>(response: &R) -> Response {
+pub fn reply<R: Serialize>(response: &R) -> Response {
     json(StatusCode::OK, response)
 }
 
 /// An error response with the status of the error's code.
-pub(super) fn error_response(error: ApiError) -> Response {
+pub fn error_response(error: ApiError) -> Response {
     reply_error(StatusCode::from_u16(error.code.http_status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR), &error)
 }
 
 /// An error response with an explicit status. Outer layers find the error in its extensions.
-pub(super) fn reply_error(status: StatusCode, error: &ApiError) -> Response {
+pub fn reply_error(status: StatusCode, error: &ApiError) -> Response {
     let mut response = json(status, &ErrorBody { error: error.clone() });
     response.extensions_mut().insert(error.clone());
     response
@@ -166,7 +164,7 @@ fn json<T: Serialize>(status: StatusCode, value: &T) -> Response {
 }
 
 /// Builds a response with caching and content sniffing disabled.
-pub(super) fn with_type(status: StatusCode, content_type: &'static str, body: Body) -> Response {
+pub fn with_type(status: StatusCode, content_type: &'static str, body: Body) -> Response {
     let headers = [
         (header::CONTENT_TYPE, HeaderValue::from_static(content_type)),
         (header::CACHE_CONTROL, HeaderValue::from_static("no-store")),

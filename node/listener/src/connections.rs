@@ -25,26 +25,26 @@ use tokio::{
 use tokio_rustls::{LazyConfigAcceptor, TlsAcceptor, rustls::server::Acceptor, server::TlsStream};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
-use super::http2;
+use crate::http2;
 
 /// Maximum number of concurrent calls per listener. Further calls get status 503.
-pub(super) const MAX_CALLS: usize = 256;
+pub const MAX_CALLS: usize = 256;
 /// How long shutdown waits for in-flight calls.
-pub(super) const STOP_GRACE: Duration = Duration::from_secs(10);
+pub const STOP_GRACE: Duration = Duration::from_secs(10);
 
 /// Connection limits.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Limits {
+pub struct Limits {
     /// Maximum open connections. The default is twice the call limit, to allow for idle keep-alive connections.
-    pub(super) connections: usize,
+    pub(crate) connections: usize,
     /// Timeout for receiving request headers. Without `keep_alive`, it is also the idle timeout.
-    pub(super) head: Duration,
+    pub(crate) head: Duration,
     /// A longer idle timeout for connections that have had a request. They are closed early if slots run short.
-    pub(super) keep_alive: Option<Duration>,
+    pub(crate) keep_alive: Option<Duration>,
     /// How long a client that connected before the stop may take to send its first request.
-    pub(super) last_call: Duration,
+    pub(crate) last_call: Duration,
     /// How long open requests may go on after the server was told to stop.
-    pub(super) stop: Duration,
+    pub(crate) stop: Duration,
 }
 
 impl Default for Limits {
@@ -61,7 +61,7 @@ impl Default for Limits {
 
 impl Limits {
     /// Anyone on the network can connect, so idle connections are closed sooner.
-    pub(super) fn remote() -> Self {
+    pub fn remote() -> Self {
         Self { head: Duration::from_secs(10), ..Self::default() }
     }
 }
@@ -86,7 +86,7 @@ close\r\n\r\n{\"error\":{\"code\":\"unavailable\",\"message\":\"too many connect
 /// which is longer than a hook waits.
 const BACKLOG: u32 = 1_024;
 
-pub(super) fn listen(address: SocketAddr) -> io::Result<TcpListener> {
+pub(crate) fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
     // On Windows, this option would let another process take the port.
     socket.set_reuseaddr(!cfg!(windows))?;
@@ -95,7 +95,7 @@ pub(super) fn listen(address: SocketAddr) -> io::Result<TcpListener> {
 }
 
 /// Serves until `stop` is cancelled, then gives open connections a grace period to finish.
-pub(super) async fn serve(
+pub async fn serve(
     listener: TcpListener,
     tls: Option<TlsAcceptor>,
     router: Router,
@@ -314,7 +314,7 @@ mod tests {
         let mut third = TcpStream::connect(address).await.unwrap();
         let text = read_all(&mut third).await;
         let body = text.split("\r\n\r\n").nth(1).unwrap_or_default();
-        assert!(text.contains("503") && serde_json::from_str::<crate::api::ErrorBody>(body).is_ok(), "{text}");
+        assert!(text.contains("503") && serde_json::from_str::<folklore_api::ErrorBody>(body).is_ok(), "{text}");
         assert!(text.contains(&format!("content-length: {}", body.len())), "{text}");
         idle.clear();
         let ask = async {

@@ -9,7 +9,7 @@ use axum::{
 use flate2::read::{MultiGzDecoder, ZlibDecoder};
 
 #[derive(Debug, thiserror::Error)]
-pub(super) enum DecompressError {
+pub enum DecompressError {
     #[error("this Content-Encoding is not supported: use gzip, deflate or zstd")]
     Unsupported,
     #[error("cannot decompress the request: {0}")]
@@ -19,7 +19,7 @@ pub(super) enum DecompressError {
 }
 
 /// Undoes the `Content-Encoding` of `headers`, if there is one.
-pub(super) fn decompress(headers: &HeaderMap, bytes: &Bytes, limit: usize) -> Result<Bytes, DecompressError> {
+pub fn decompress(headers: &HeaderMap, bytes: &Bytes, limit: usize) -> Result<Bytes, DecompressError> {
     let Some(encoding) = headers.get(header::CONTENT_ENCODING) else { return Ok(bytes.clone()) };
     let decoder: Box<dyn Read + '_> = match encoding.as_bytes().trim_ascii().to_ascii_lowercase().as_slice() {
         b"" | b"identity" => return Ok(bytes.clone()),

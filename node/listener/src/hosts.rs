@@ -6,12 +6,12 @@ use axum::{
     http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header, uri::Authority},
     response::Response,
 };
+use folklore_api::ApiError;
 
-use super::body::reply_error;
-use crate::api::ApiError;
+use crate::body::reply_error;
 
 #[derive(Debug, thiserror::Error)]
-pub(super) enum Rejection {
+pub enum Rejection {
     #[error("the Host header must be 127.0.0.1:{0} or localhost:{0}")]
     NotLoopback(u16),
     #[error("this Host is not allowed: start the daemon or gateway with --allowed-host HOST")]
@@ -39,7 +39,7 @@ impl From<Rejection> for Response {
 }
 
 /// The hosts that a listener answers for.
-pub(super) enum Hosts {
+pub enum Hosts {
     Loopback {
         port: u16,
     },
@@ -69,13 +69,13 @@ impl Hosts {
 }
 
 /// The value of a header that occurs exactly once.
-pub(super) fn only_header<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a HeaderValue> {
+pub fn only_header<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a HeaderValue> {
     let mut values = headers.get_all(name).iter();
     values.next().filter(|_| values.next().is_none())
 }
 
 /// The host in lower case, or its IP address in standard notation.
-pub(super) fn canonical_host(authority: &Authority) -> String {
+pub(crate) fn canonical_host(authority: &Authority) -> String {
     let host = authority.host();
     host.trim_matches(['[', ']']).parse::<IpAddr>().map_or_else(|_| host.to_ascii_lowercase(), |ip| ip.to_string())
 }
@@ -87,7 +87,7 @@ fn split_host(header: &str) -> Option<(String, u16)> {
 }
 
 /// Whether the request names its host by an IP address, which DNS rebinding cannot bring about.
-pub(super) fn is_by_address(headers: &HeaderMap) -> bool {
+pub(crate) fn is_by_address(headers: &HeaderMap) -> bool {
     let host = only_header(headers, &header::HOST).and_then(|value| split_host(value.to_str().ok()?));
     host.is_some_and(|(host, _)| host.parse::<IpAddr>().is_ok())
 }

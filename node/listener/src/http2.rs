@@ -5,17 +5,17 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use tokio_rustls::rustls::server::ClientHello;
 
-use crate::interfaces::log_limit::is_power_of_ten;
+use crate::log_limit::is_power_of_ten;
 
 static CONNECTIONS: AtomicU64 = AtomicU64::new(0);
 
 /// Over TLS, such a client may hang up after the handshake, without sending HTTP/2's preface.
-pub(super) fn is_required_by(hello: &ClientHello<'_>) -> bool {
+pub(crate) fn is_required_by(hello: &ClientHello<'_>) -> bool {
     let offers = |protocol: &[u8]| hello.alpn().is_some_and(|mut offered| offered.any(|it| it == protocol));
     offers(b"h2") && !offers(b"http/1.1")
 }
 
-pub(super) fn warn_unsupported() {
+pub(crate) fn warn_unsupported() {
     let count = CONNECTIONS.fetch_add(1, Ordering::Relaxed) + 1;
     if is_power_of_ten(count) {
         tracing::warn!(

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 /// Converts OpenMetrics text. Samples are the same in both, but here a counter's metadata includes `_total`.
-pub(crate) fn to_prometheus_text(open_metrics: &str) -> String {
+pub fn to_prometheus_text(open_metrics: &str) -> String {
     let counters: BTreeSet<&str> =
         open_metrics.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.strip_suffix(" counter")).collect();
     let convert = |line: &str| match line.splitn(4, ' ').collect::<Vec<_>>()[..] {

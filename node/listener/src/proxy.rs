@@ -9,22 +9,18 @@ use axum::{
     middleware::{self, Next},
     response::Response,
 };
+use folklore_api::{ApiError, ApiResult};
+use folklore_config::ServeSettings;
 use tokio::net::TcpListener;
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 
-use super::{
-    RemoteListener,
-    connections::{self, Limits},
-    remote::{RemoteError, parse_host},
-};
 use crate::{
-    api::{ApiError, ApiResult},
-    config::settings::ServeSettings,
-    interfaces::http::{
-        bind::bind,
-        hosts::{Hosts, Rejection, is_by_address},
-    },
+    RemoteListener,
+    bind::bind,
+    connections::{self, Limits},
+    hosts::{Hosts, Rejection, is_by_address},
+    remote::{RemoteError, parse_host},
 };
 
 /// A connection stays open for as long as its model writes.
@@ -35,7 +31,7 @@ const LAST_CALL: Duration = Duration::from_secs(1);
 /// Balancers and scrapers ask each replica for these at its own address, which no flag can list in advance.
 const PROBE_PATHS: [&str; 3] = ["/folklore/health", "/folklore/ready", "/folklore/metrics"];
 
-pub(crate) struct ProxyListener {
+pub struct ProxyListener {
     listener: TcpListener,
     address: SocketAddr,
     tls: Option<TlsAcceptor>,

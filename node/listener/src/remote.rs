@@ -8,18 +8,16 @@ mod certificate;
 use std::{net::IpAddr, path::PathBuf};
 
 use axum::http::uri::Authority;
+use folklore_api::ApiError;
+use folklore_config::ServeSettings;
 use tokio::net::TcpListener;
 use tokio_rustls::{TlsAcceptor, rustls};
 
 use self::certificate::acceptor;
-use crate::{
-    api::ApiError,
-    config::settings::ServeSettings,
-    interfaces::http::{bind::BindError, hosts::canonical_host},
-};
+use crate::{bind::BindError, hosts::canonical_host};
 
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum RemoteError {
+pub enum RemoteError {
     #[error("--serve needs both --tls-cert and --tls-key, or --behind-proxy if a proxy terminates TLS")]
     Unencrypted,
     #[error("'{0}' is not a valid allowed host: give a name or an IP address, without a scheme or wildcard")]
@@ -41,15 +39,15 @@ impl From<RemoteError> for ApiError {
     }
 }
 
-pub(crate) struct RemoteListener {
-    pub(super) listener: TcpListener,
-    pub(super) tls: Option<TlsAcceptor>,
-    pub(super) hosts: Vec<String>,
+pub struct RemoteListener {
+    pub listener: TcpListener,
+    pub tls: Option<TlsAcceptor>,
+    pub hosts: Vec<String>,
 }
 
 impl RemoteListener {
     /// Returns `None` if the settings name no address.
-    pub(crate) async fn bind(settings: &ServeSettings) -> Result<Option<Self>, RemoteError> {
+    pub async fn bind(settings: &ServeSettings) -> Result<Option<Self>, RemoteError> {
         let Some(address) = settings.address else { return Ok(None) };
         let tls = match (&settings.tls_cert, &settings.tls_key) {
             (Some(certificate), Some(key)) => Some(acceptor(certificate, key)?),
@@ -58,14 +56,14 @@ impl RemoteListener {
         };
         let mut hosts = settings.allowed_hosts.iter().map(|host| parse_host(host)).collect::<Result<Vec<_>, _>>()?;
         hosts.extend((!address.ip().is_unspecified()).then(|| address.ip().to_string()));
-        let listener = super::connections::listen(address).map_err(|source| BindError::Io { address, source })?;
+        let listener = crate::connections::listen(address).map_err(|source| BindError::Io { address, source })?;
         let scheme = if tls.is_some() { "https" } else { "http" };
         tracing::info!("serving remote clients at {scheme}://{}", listener.local_addr().unwrap_or(address));
         Ok(Some(Self { listener, tls, hosts }))
     }
 }
 
-pub(super) fn parse_host(text: &str) -> Result<String, RemoteError> {
+pub(crate) fn parse_host(text: &str) -> Result<String, RemoteError> {
     match (text.parse::<IpAddr>(), text.parse::<Authority>()) {
         (Ok(address), _) => Ok(address.to_string()),
         (_, Ok(authority)) if !text.contains(['*', '@', ',']) => Ok(canonical_host(&authority)),

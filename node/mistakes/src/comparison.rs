@@ -6,18 +6,16 @@
 
 use std::collections::BTreeSet;
 
+use folklore_api::ApiResult;
+use folklore_pacing::activity;
 use folklore_protocol::BankId;
+use folklore_recall::{Entry, MistakeId, SetDigest};
 
-use super::{Ledger, MistakeAgent, MistakeId, Mistakes};
-use crate::{
-    activity,
-    api::ApiResult,
-    recall::mistake_records::{Entry, SetDigest},
-};
+use super::{Ledger, MistakeAgent, Mistakes};
 
 /// The mistakes of one agent that no model has seen side by side.
 #[derive(Debug, Clone)]
-pub(crate) struct OpenComparison {
+pub struct OpenComparison {
     pub bank: BankId,
     pub digest: SetDigest,
     /// The latest first.

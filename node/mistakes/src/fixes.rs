@@ -2,23 +2,18 @@
 
 use std::collections::BTreeSet;
 
+use folklore_api::ApiResult;
 use folklore_protocol::{BankId, Lesson, LessonId};
+use folklore_recall::{Exposure, LineDigest, line_body};
+use folklore_scope::Environment;
 
 use super::{Mistake, Mistakes};
-use crate::{
-    api::ApiResult,
-    environment::Environment,
-    recall::{
-        mistake_records::{Exposure, LineDigest},
-        rules::line_body,
-    },
-};
 
 /// A hostile member may link any number of lessons to a mistake, through its many names.
 const MAX_LINKED: usize = 32;
 
 /// The lessons that keep agents from making a mistake.
-pub(crate) struct Fix {
+pub struct Fix {
     /// The versions that are in force.
     pub current: Vec<Lesson>,
     /// Each linked lesson with its descendants. A run gets one version of each.

@@ -5,16 +5,14 @@ use std::{
     path::Path,
 };
 
+use folklore_config::private_files::{FileError, HOOKS_DIR};
+use folklore_precedents::CaseId;
 use folklore_protocol::BankId;
+use folklore_recall::{Entry, LineDigest, MistakeId, Naming};
+use folklore_stats::LineLog;
 use serde::{Deserialize, Serialize};
 
-use super::{MistakeAgent, MistakeId, MistakenRun, WriterResponse};
-use crate::{
-    config::private_files::{FileError, HOOKS_DIR},
-    precedents::CaseId,
-    recall::mistake_records::{Entry, LineDigest, Naming},
-    stats::line_log::LineLog,
-};
+use super::{MistakeAgent, MistakenRun, WriterResponse};
 
 const FILE: &str = "mistakes.jsonl";
 /// Beyond this many runs, the oldest tenth no longer counts.
@@ -23,7 +21,7 @@ const MAX_RUNS: usize = 10_000;
 const MAX_FACTS: usize = 2_000;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct StoredOccurrence {
+pub(crate) struct StoredOccurrence {
     pub naming: Option<Naming>,
     pub had_fix: bool,
     pub effect: WriterResponse,
@@ -32,7 +30,7 @@ pub(super) struct StoredOccurrence {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Row {
+pub(crate) struct Row {
     bank: BankId,
     run: [u8; 32],
     pub label: String,
@@ -62,7 +60,7 @@ enum Line {
     Counted(BankId, MistakeId),
 }
 
-pub(super) struct Journal {
+pub(crate) struct Journal {
     log: LineLog,
     rows: BTreeMap<CaseId, Row>,
     facts: Vec<(BankId, Entry)>,

@@ -2,28 +2,26 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_privacy::redacted;
 use folklore_protocol::AuthorId;
+use folklore_recall::{Entry, Exposure, MistakeId, Naming, SetDigest, Sightings, SiteEntries, Unresolved};
 
-use super::{MistakeAgent, MistakeId};
-use crate::{
-    privacy::sanitize::redacted,
-    recall::mistake_records::{Entry, Exposure, Naming, SetDigest, Sightings, SiteEntries, Unresolved},
-};
+use super::MistakeAgent;
 
 /// The mistakes of one bank.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Ledger {
+pub struct Ledger {
     /// In the order in which they were first seen. One whose runs are all erased is left out.
     pub mistakes: Vec<Mistake>,
     /// By site and the name of the environment, which is empty for production.
     pub unresolved: BTreeMap<(AuthorId, String), Unresolved>,
-    pub(super) namings: BTreeMap<MistakeId, Naming>,
-    pub(super) compared: BTreeSet<SetDigest>,
+    pub(crate) namings: BTreeMap<MistakeId, Naming>,
+    pub(crate) compared: BTreeSet<SetDigest>,
 }
 
 /// One mistake, under however many names.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Mistake {
+pub struct Mistake {
     /// That of its earliest name which still rests on a run.
     pub id: MistakeId,
     /// Those of all its names.
@@ -60,7 +58,7 @@ impl Mistake {
     }
 }
 
-pub(super) fn add(total: &mut Sightings, more: &Sightings) {
+pub(crate) fn add(total: &mut Sightings, more: &Sightings) {
     total.first_ms = if total.times == 0 { more.first_ms } else { total.first_ms.min(more.first_ms) };
     total.last_ms = total.last_ms.max(more.last_ms);
     total.times = total.times.saturating_add(more.times);
@@ -88,7 +86,7 @@ struct Entries<'a> {
 }
 
 impl Ledger {
-    pub fn new(sites: &BTreeMap<AuthorId, SiteEntries>) -> Self {
+    pub(crate) fn new(sites: &BTreeMap<AuthorId, SiteEntries>) -> Self {
         let mut ledger = Self::default();
         let mut entries = Entries::default();
         for (site, dated) in sites.iter().flat_map(|(site, own)| own.values().map(move |dated| (*site, dated))) {
@@ -114,17 +112,17 @@ impl Ledger {
         ledger
     }
 
-    pub fn of_agent<'a>(&'a self, agent: &'a MistakeAgent) -> impl Iterator<Item = &'a Mistake> {
+    pub(crate) fn of_agent<'a>(&'a self, agent: &'a MistakeAgent) -> impl Iterator<Item = &'a Mistake> {
         self.mistakes.iter().filter(move |it| agent.may_be(&it.agent))
     }
 
     /// The mistake that has a name with this id.
-    pub fn find(&self, id: MistakeId) -> Option<&Mistake> {
+    pub(crate) fn find(&self, id: MistakeId) -> Option<&Mistake> {
         self.mistakes.iter().find(|it| it.ids.contains(&id))
     }
 
     /// The name under which a further run counts for the mistake `id`.
-    pub(super) fn naming(&self, id: MistakeId) -> Option<&Naming> {
+    pub(crate) fn naming(&self, id: MistakeId) -> Option<&Naming> {
         self.namings.get(&self.find(id).map_or(id, |mistake| mistake.id))
     }
 

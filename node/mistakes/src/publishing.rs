@@ -5,14 +5,12 @@
 
 use std::collections::BTreeMap;
 
+use folklore_api::ApiResult;
+use folklore_banks::local_bank;
 use folklore_protocol::BankId;
+use folklore_recall::{DatedEntry, Entry, Exposure, SiteEntries, Unresolved};
 
 use super::Mistakes;
-use crate::{
-    api::ApiResult,
-    banks::engine::local_bank,
-    recall::mistake_records::{DatedEntry, Entry, Exposure, SiteEntries, Unresolved},
-};
 
 /// A count is published once it has grown by this part, so each is exact up to 16.
 const GROWTH_DIVISOR: u32 = 8;
@@ -21,7 +19,7 @@ const AGE_DIVISOR: u64 = 4;
 const MIN_WAIT_MS: u64 = 60_000;
 
 /// Replaces a site's entries on the subjects of `entries`.
-pub(super) fn overlay(site: &mut SiteEntries, entries: Vec<Entry>, at_ms: u64) {
+pub(crate) fn overlay(site: &mut SiteEntries, entries: Vec<Entry>, at_ms: u64) {
     site.extend(entries.into_iter().map(|entry| (entry.subject(), DatedEntry { entry, at_ms })));
 }
 

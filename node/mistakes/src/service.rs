@@ -2,7 +2,7 @@
 //!
 //! The writer asks for the [known](Mistakes::known) mistakes, and [records](Mistakes::record) what each run that it has
 //! read got wrong. That goes into this site's `journal`, which never leaves the site. The journal's totals are
-//! published as [entries](crate::recall::mistake_records) by comparing them with what the bank has, so a crash only
+//! published as entries by comparing them with what the bank has, so a crash only
 //! delays them. A [`Ledger`] is a pure function of all sites' entries.
 //!
 //! # Example
@@ -12,42 +12,28 @@
 //! 2. After the heal, a model sees both names and [joins](Mistakes::join) them.
 //! 3. Both sites now list one mistake that was seen twice. Its fix is the line into which the two were merged.
 
-mod comparison;
-mod fixes;
-mod journal;
-mod ledger;
-mod publishing;
-mod totals;
-
 use std::{collections::BTreeSet, path::Path, sync::Arc};
 
+use folklore_api::ApiResult;
+use folklore_banks::{EngineHandle, Shards};
+use folklore_pacing::activity;
+use folklore_precedents::CaseId;
+use folklore_privacy::redacted;
 use folklore_protocol::{
     AuthorId, BankId, LessonId,
     canonical::{self, Lines},
 };
+use folklore_recall::{
+    Approvals, Entry, Library, LineDigest, MAX_NAME_BYTES, MistakeId, Naming, kind_of_work::main_tags, line_body,
+};
+use folklore_scope::Environment;
 use folklore_store::{example::agent::may_be_same, storage::bank::Store};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-use self::journal::{Journal, Row, StoredOccurrence};
-pub(crate) use self::{
-    comparison::OpenComparison,
-    ledger::{Ledger, Mistake},
-};
-pub(crate) use crate::recall::mistake_records::MistakeId;
 use crate::{
-    activity,
-    api::ApiResult,
-    banks::{engine::EngineHandle, shards::Shards},
-    environment::Environment,
-    precedents::CaseId,
-    privacy::sanitize::redacted,
-    recall::{
-        Approvals, Library,
-        kind_of_work::main_tags,
-        mistake_records::{Entry, LineDigest, MAX_NAME_BYTES, Naming},
-        rules::line_body,
-    },
+    journal::{Journal, Row, StoredOccurrence},
+    ledger::{Ledger, Mistake},
 };
 
 /// The mistakes that a writer is shown, the latest first.
@@ -57,7 +43,7 @@ const MAX_REASON_BYTES: usize = 400;
 
 /// An agent in one project and environment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct MistakeAgent {
+pub struct MistakeAgent {
     /// The project's tag, which includes the environment.
     pub project: Option<String>,
     pub work: Vec<String>,
@@ -69,7 +55,7 @@ impl MistakeAgent {
         Self { project: projects.first().cloned(), work: main_tags(work) }
     }
 
-    fn of(naming: &Naming) -> Self {
+    pub(crate) fn of(naming: &Naming) -> Self {
         Self { project: naming.project.clone(), work: naming.work.clone() }
     }
 
@@ -77,7 +63,7 @@ impl MistakeAgent {
         Environment::of(self.project.as_slice())
     }
 
-    fn may_be(&self, other: &Self) -> bool {
+    pub(crate) fn may_be(&self, other: &Self) -> bool {
         self.project == other.project && may_be_same(&self.work, &other.work)
     }
 
@@ -89,7 +75,7 @@ impl MistakeAgent {
 
 /// A run that the writer has read. Only its time and its agent are ever published.
 #[derive(Debug, Clone)]
-pub(crate) struct MistakenRun {
+pub struct MistakenRun {
     pub id: CaseId,
     /// The id that `folklore runs` shows.
     pub label: String,
@@ -99,7 +85,7 @@ pub(crate) struct MistakenRun {
 
 /// Which mistake a run has made.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum MistakeRef {
+pub enum MistakeRef {
     Known(MistakeId),
     /// A name in general words. It replicates, so the caller must have removed the run's values from it.
     New(String),
@@ -107,7 +93,7 @@ pub(crate) enum MistakeRef {
 
 /// What one point of a run's feedback, or one cause of its failure, has come to.
 #[derive(Debug, Clone)]
-pub(crate) struct Occurrence {
+pub struct Occurrence {
     /// `None` if the writer found no mistake behind the feedback.
     pub mistake: Option<MistakeRef>,
     /// Whether the run had been given one of the mistake's [`KnownMistake::fix_versions`].
@@ -120,7 +106,7 @@ pub(crate) struct Occurrence {
 /// What the writer has done about an occurrence.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum WriterResponse {
+pub enum WriterResponse {
     /// These lessons fix it. One that waits for a person counts from when it is stored.
     Fixed(Vec<LessonId>),
     /// A person was asked. [`Mistakes::resolve`] takes the answer.
@@ -131,7 +117,7 @@ pub(crate) enum WriterResponse {
 
 /// A mistake as the writer is told of it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct KnownMistake {
+pub struct KnownMistake {
     pub id: MistakeId,
     /// One line of untrusted text.
     pub name: String,
@@ -140,13 +126,13 @@ pub(crate) struct KnownMistake {
     /// Those, and each earlier version that was already a fix.
     pub fix_versions: BTreeSet<LessonId>,
     /// The runs of all sites that have made it.
-    pub times: u32,
+    pub(crate) times: u32,
     /// Those of them that had a fix.
     pub fix_failures: u32,
 }
 
 /// Feedback on a run of this site that has changed nothing.
-pub(crate) struct IneffectiveFeedback {
+pub struct IneffectiveFeedback {
     pub run: String,
     pub agent: MistakeAgent,
     pub at_ms: u64,
@@ -154,7 +140,7 @@ pub(crate) struct IneffectiveFeedback {
 }
 
 /// A run of this site that has made a mistake.
-pub(crate) struct LocalOccurrence {
+pub struct LocalOccurrence {
     pub run: String,
     pub at_ms: u64,
     pub had_fix: bool,
@@ -162,15 +148,15 @@ pub(crate) struct LocalOccurrence {
 
 /// This site's journal of mistakes, and its view of the fleet's. Cheap to clone. All calls block.
 ///
-/// Finding a fix's versions locks the [lineage](crate::recall::lineage), so a caller must not hold that.
+/// Finding a fix's versions locks the lineage, so a caller must not hold that.
 #[derive(Clone)]
-pub(crate) struct Mistakes {
-    me: AuthorId,
-    store: Store,
-    library: Library,
-    approvals: Approvals,
+pub struct Mistakes {
+    pub(crate) me: AuthorId,
+    pub(crate) store: Store,
+    pub(crate) library: Library,
+    pub(crate) approvals: Approvals,
     engine: EngineHandle,
-    journal: Arc<Mutex<Journal>>,
+    pub(crate) journal: Arc<Mutex<Journal>>,
 }
 
 impl Mistakes {
@@ -287,7 +273,7 @@ impl Mistakes {
             if entries.is_empty() {
                 break;
             }
-            publishing::overlay(sites.entry(self.me).or_default(), entries, self.now_ms());
+            crate::publishing::overlay(sites.entry(self.me).or_default(), entries, self.now_ms());
         }
         Ok(Ledger::new(&sites))
     }
@@ -339,7 +325,7 @@ impl Mistakes {
         Shards::of(&self.store, bank).ids().first().copied().unwrap_or(*bank)
     }
 
-    fn now_ms(&self) -> u64 {
+    pub(crate) fn now_ms(&self) -> u64 {
         self.engine.clock.now().0
     }
 }

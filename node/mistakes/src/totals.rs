@@ -3,17 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_protocol::{BankId, LessonId};
+use folklore_recall::{Entry, MAX_FIXES, MistakeId, Naming, Sightings};
 
 use super::{
-    Ledger, MistakeId, Mistakes, WriterResponse,
+    Ledger, Mistakes, WriterResponse,
     journal::{Row, StoredOccurrence},
     ledger::add,
 };
-use crate::recall::mistake_records::{Entry, MAX_FIXES, Naming, Sightings};
 
 impl Mistakes {
     /// `ledger` says which names are one mistake, and when each was first fixed.
-    pub(super) fn own_entries(&self, bank: &BankId, ledger: &Ledger) -> Vec<Entry> {
+    pub(crate) fn own_entries(&self, bank: &BankId, ledger: &Ledger) -> Vec<Entry> {
         let journal = self.journal.lock();
         let mut totals = BTreeMap::from_iter(journal.counted(bank).map(|id| (id, Sightings::default())));
         let mut entries = Vec::from_iter(journal.facts(bank).cloned());

@@ -3,20 +3,20 @@
 #[cfg(test)]
 mod tests;
 
+use folklore_api::Ask;
 use folklore_fixes::tags::Tags;
+use folklore_privacy::{RunKind, Strictness, readers::PRIVATE_TAG};
 use folklore_protocol::{BankId, Outcome, RunDigest};
 use folklore_store::run::Run;
 
-use super::induction::trace;
 use crate::{
-    api::Ask,
-    learning::worker::{InductionPlan, Work},
-    privacy::{readers::PRIVATE_TAG, run_policy::RunKind, sanitize::Strictness},
+    induction::trace,
+    worker::{InductionPlan, Work},
 };
 
 /// The models that may read a run.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Models {
+pub struct Models {
     pub induction: Option<InductionPlan>,
     pub reflection: Option<InductionPlan>,
     /// The request has named the model, in place of the configured ones.
@@ -41,7 +41,7 @@ impl Models {
 
 /// What a run's jobs depend on.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct RunFacts {
+pub struct RunFacts {
     /// `None` and `Unknown` both mean that it has no grade.
     pub outcome: Option<Outcome>,
     /// It came from hooks, the gateway or OTLP. Any other run was recorded or imported.
@@ -84,7 +84,7 @@ impl RunFacts {
 
 /// Why a model reads a run beside its project's lessons.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum ReflectionKind {
+pub enum ReflectionKind {
     Correction,
     Guess,
     Routine,
@@ -93,7 +93,7 @@ pub(crate) enum ReflectionKind {
 }
 
 #[derive(Debug, Clone, Default)]
-pub(crate) struct JobPlan {
+pub struct JobPlan {
     pub reflection: Option<(ReflectionKind, InductionPlan)>,
     /// The induction jobs about the stored run.
     pub inductions: Vec<(Ask, InductionPlan)>,
@@ -140,7 +140,7 @@ impl JobPlan {
 }
 
 /// Plans the jobs of a run. The queues drop those that were done before.
-pub(crate) fn plan_jobs(run: &RunFacts, models: &Models) -> JobPlan {
+pub fn plan_jobs(run: &RunFacts, models: &Models) -> JobPlan {
     if run.follows_exception {
         return models.reflection.as_ref().or(models.author()).map(JobPlan::of_exception).unwrap_or_default();
     }
@@ -197,6 +197,6 @@ fn asks(run: &RunFacts, model: &InductionPlan, is_requested: bool) -> Vec<Ask> {
 
 /// Whether induction gets a second call to reword a lesson that has a caller's data. Otherwise the lesson waits for a
 /// person. A bank that has the rule of earlier releases pays for that call only where they did.
-pub(crate) fn rewords_callers_data(runs: &[Run], strictness: Strictness) -> bool {
+pub fn rewords_callers_data(runs: &[Run], strictness: Strictness) -> bool {
     strictness != Strictness::CustomerData || runs.iter().any(|run| RunKind::of_agent(&run.agent) == RunKind::Gateway)
 }

@@ -1,9 +1,8 @@
 //! Tells a run that met an obstacle from one that went smoothly.
 
 use folklore_fixes::{failure, is_refused_call};
+use folklore_privacy::pieces;
 use folklore_store::run::Step;
-
-use crate::privacy::sanitize::words::pieces;
 
 const MAX_MESSAGE_BYTES: usize = 300;
 const MIN_MESSAGE_WORDS: usize = 3;
@@ -14,7 +13,7 @@ const REFUSAL_WORDS: &str = "no not cannot unable must needs required requires m
     exceeds exceeded denied rejected refused failed forbidden unauthorized expired locked blocked closed disabled suspended";
 
 /// Whether a call has failed, or was turned down in plain words and then tried again.
-pub(crate) fn has_obstacle(steps: &[Step]) -> bool {
+pub fn has_obstacle(steps: &[Step]) -> bool {
     let calls: Vec<&Step> = steps.iter().filter(|step| step.is_call()).collect();
     calls
         .iter()
@@ -36,7 +35,7 @@ fn was_refused(call: &Step, later: &[&Step]) -> bool {
 }
 
 /// Whether a result is a short sentence, as the bare message of an exception is. A person's refusal is none.
-pub(crate) fn is_bare_message(result: &str) -> bool {
+pub fn is_bare_message(result: &str) -> bool {
     let result = result.trim();
     result.len() <= MAX_MESSAGE_BYTES
         && !result.starts_with(['{', '[', '<'])
@@ -45,13 +44,13 @@ pub(crate) fn is_bare_message(result: &str) -> bool {
         && !is_refused_call(result)
 }
 
-pub(crate) fn is_refusal(result: &str) -> bool {
+pub fn is_refusal(result: &str) -> bool {
     let is_listed = |word: &str| REFUSAL_WORDS.split(' ').any(|listed| listed.eq_ignore_ascii_case(word));
     result.contains("n't ") || pieces(result).any(is_listed)
 }
 
 /// The tool that a step calls. `None` for a message or a shell command.
-pub(crate) fn tool_of(step: &Step) -> Option<&str> {
+pub fn tool_of(step: &Step) -> Option<&str> {
     let (tool, _) = step.action.split_once(" {")?;
     Some(tool).filter(|tool| !tool.contains([' ', '\n']) && !tool.ends_with(':'))
 }

@@ -22,23 +22,23 @@ const LINGER: Duration = Duration::from_secs(10);
 static AWAKE_UNTIL: LazyLock<watch::Sender<Instant>> = LazyLock::new(|| watch::Sender::new(Instant::now()));
 
 /// Wakes the background tasks. Call it after the change that they are to find.
-pub(crate) fn note() {
+pub fn note() {
     AWAKE_UNTIL.send_modify(|until| *until = Instant::now() + timing::interval(LINGER));
 }
 
 static LESSON_CHANGES: LazyLock<watch::Sender<()>> = LazyLock::new(|| watch::Sender::new(()));
 
 /// Wakes the tasks that [watch the lessons](lesson_changes). Call it after work that may have changed one.
-pub(crate) fn note_lesson_change() {
+pub fn note_lesson_change() {
     LESSON_CHANGES.send_replace(());
 }
 
-pub(crate) fn lesson_changes() -> watch::Receiver<()> {
+pub fn lesson_changes() -> watch::Receiver<()> {
     LESSON_CHANGES.subscribe()
 }
 
 /// Notes activity at the start and at the end of some work, even if the work is cancelled.
-pub(crate) struct Busy(());
+pub struct Busy(());
 
 impl Busy {
     pub fn begin() -> Self {
@@ -54,7 +54,7 @@ impl Drop for Busy {
 }
 
 /// Times the rounds of one background task.
-pub(crate) struct Pacer {
+pub struct Pacer {
     awake_until: watch::Receiver<Instant>,
     interval: Duration,
     last_round: Instant,

@@ -7,23 +7,23 @@ use std::{env, sync::LazyLock, time::Duration};
 const MAX_FACTOR: u32 = 100;
 
 /// A pause between background jobs, which a test would otherwise wait through.
-pub(crate) fn interval(normal: Duration) -> Duration {
+pub fn interval(normal: Duration) -> Duration {
     normal / factor("FOLKLORE_TEST_SPEEDUP")
 }
 
 /// A wait after which the program goes on without the result. A busy test machine would often miss it.
-pub(crate) fn wait(normal: Duration) -> Duration {
+pub fn wait(normal: Duration) -> Duration {
     normal * factor("FOLKLORE_TEST_WAIT_FACTOR")
 }
 
 /// A limit after which a command gives up altogether. It has its own factor, so that a test can let a [`wait`] expire
 /// without racing this limit.
-pub(crate) fn limit(normal: Duration) -> Duration {
+pub fn limit(normal: Duration) -> Duration {
     normal * factor("FOLKLORE_TEST_LIMIT_FACTOR")
 }
 
 /// A number of items or bytes that a test would need long to reach.
-pub(crate) fn size(normal: usize) -> usize {
+pub fn size(normal: usize) -> usize {
     static DIVISOR: LazyLock<u32> = LazyLock::new(|| factor("FOLKLORE_TEST_SIZE_DIVISOR"));
     normal.div_ceil(*DIVISOR as usize)
 }

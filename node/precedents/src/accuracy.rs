@@ -36,12 +36,12 @@ impl Predictions {
 }
 
 /// Whether `changes` among so many `rows` call for a new measurement.
-pub(super) fn is_due(changes: usize, rows: usize) -> bool {
+pub(crate) fn is_due(changes: usize, rows: usize) -> bool {
     changes >= (rows / ROWS_PER_CHANGE).clamp(MIN_CHANGES, MAX_CHANGES)
 }
 
 /// The fields whose first precedent is no better than their commonest value.
-pub(super) fn weak_fields(view: &View<'_>) -> BTreeSet<String> {
+pub(crate) fn weak_fields(view: &View<'_>) -> BTreeSet<String> {
     let latest = newest_first(view.rows().filter(|row| !row.labels.is_empty()).collect(), PREDICTED);
     if latest.len() < MIN_PREDICTIONS {
         return BTreeSet::new();

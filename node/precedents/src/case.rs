@@ -16,7 +16,7 @@ pub(crate) const SHORT_ID_CHARS: usize = 16;
 
 /// The storage key of a case's run, or the hash of a table's row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct CaseId(pub [u8; 32]);
+pub struct CaseId(pub [u8; 32]);
 
 impl CaseId {
     pub fn short(&self) -> String {
@@ -24,7 +24,7 @@ impl CaseId {
     }
 
     /// The lowest and the highest id that begin with at least [`SHORT_ID_CHARS`] hex digits.
-    pub(super) fn range_of(prefix: &str) -> Option<(Self, Self)> {
+    pub(crate) fn range_of(prefix: &str) -> Option<(Self, Self)> {
         let lowest = format!("{prefix:0<64}").parse().ok()?;
         let highest = format!("{prefix:f<64}").parse().ok()?;
         (prefix.len() >= SHORT_ID_CHARS).then_some((lowest, highest))
@@ -48,7 +48,7 @@ impl FromStr for CaseId {
 
 /// The agent that a case belongs to.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct CaseAgent {
+pub struct CaseAgent {
     #[serde(with = "as_text")]
     pub bank: BankId,
     /// The project's tag. Without one, the case is for every project.
@@ -60,7 +60,7 @@ pub(crate) struct CaseAgent {
 /// How a case came to its site.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum CaseOrigin {
+pub enum CaseOrigin {
     /// From the gateway, hooks or OTLP, with the name that its agent gave the run.
     Conversation {
         name: String,
@@ -88,7 +88,7 @@ impl CaseOrigin {
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Case {
+pub struct Case {
     #[serde(with = "as_text")]
     pub id: CaseId,
     #[serde(flatten)]
@@ -110,14 +110,14 @@ pub(crate) struct Case {
 
 impl Case {
     /// A hash of all that a repeated grade or import leaves as it is.
-    pub fn fingerprint(&self) -> u64 {
+    pub(crate) fn fingerprint(&self) -> u64 {
         hash(&serde_json::to_string(&(&self.agent, self.dated_ms, &self.decisions)).unwrap_or_default())
     }
 }
 
 /// One situation of a case, and what its grade says about the answers to it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) struct CaseDecision {
+pub struct CaseDecision {
     /// The task or the latest prompt, without secrets.
     pub prompt: String,
     #[serde(flatten)]
@@ -130,14 +130,14 @@ pub(crate) struct CaseDecision {
 
 /// Hashes of a [`Situation`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct SituationHashes {
+pub struct SituationHashes {
     /// Equal for the very same situation.
-    pub key: u64,
+    pub(crate) key: u64,
     /// Equal after calls of one tool, and before any call.
-    pub group: u32,
-    pub attachments: u32,
+    pub(crate) group: u32,
+    pub(crate) attachments: u32,
     /// Zero if no call came before.
-    pub result: u32,
+    pub(crate) result: u32,
 }
 
 impl SituationHashes {
@@ -152,7 +152,7 @@ impl SituationHashes {
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) struct RightAnswer {
+pub struct RightAnswer {
     pub basis: Basis,
     /// Empty if the answer has no short part. It then counts among the other answers.
     pub labels: Vec<Label>,
@@ -161,14 +161,14 @@ pub(crate) struct RightAnswer {
 /// What says that an answer was right.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Basis {
+pub enum Basis {
     Pass,
     Table,
     Expected,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
-pub(crate) struct WrongAnswer {
+pub struct WrongAnswer {
     /// The [hash of its labels](super::labels::answer_key).
     pub key: u64,
     /// A reviewer has corrected it in words.

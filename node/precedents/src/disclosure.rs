@@ -16,7 +16,7 @@ const UNLIKE_TASKS: usize = 3;
 /// They are sought among so many of its latest cases.
 const EXAMINED_CASES: usize = 48;
 
-pub(super) struct Disclosure<'a> {
+pub(crate) struct Disclosure<'a> {
     view: &'a View<'a>,
     listing: &'a Listing,
     /// The reader's task in lower case.

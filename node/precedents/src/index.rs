@@ -6,6 +6,7 @@ use std::{
 };
 
 use folklore_protocol::BankId;
+use folklore_scope::environment::{self, names_project};
 use folklore_store::example::{Situation, agent::may_be_same};
 
 use super::{
@@ -18,18 +19,17 @@ use super::{
     shelf::{Row, Shelf, View},
     words::{excerpt, words},
 };
-use crate::environment::{self, names_project};
 
 const MAX_PRECEDENTS: usize = 6;
 /// A precedent shows the rarest of its shared words, up to this size.
 const MAX_WORDS_BYTES: usize = 72;
 
 /// A case as the index takes it. Making one is most of the work of adding a case, and needs no lock.
-pub(crate) struct IndexedCase {
+pub struct IndexedCase {
     pub id: CaseId,
     pub agent: CaseAgent,
     pub graded_ms: u64,
-    pub(super) rows: Vec<Arc<Row>>,
+    pub(crate) rows: Vec<Arc<Row>>,
 }
 
 impl IndexedCase {
@@ -41,7 +41,7 @@ impl IndexedCase {
 
 /// The run that asks for precedents.
 #[derive(Clone, Copy)]
-pub(crate) struct Reader<'a> {
+pub struct Reader<'a> {
     pub bank: BankId,
     /// Its project's tags. Without any, the cases of every project apply. It gets those of only one environment.
     pub projects: &'a [String],
@@ -54,7 +54,7 @@ impl<'a> Reader<'a> {
         Self { bank: agent.bank, projects: agent.project.as_slice(), work: agent.work.as_slice() }
     }
 
-    pub(super) fn gets_cases_of(&self, agent: &CaseAgent) -> bool {
+    pub(crate) fn gets_cases_of(&self, agent: &CaseAgent) -> bool {
         let theirs = agent.project.as_slice();
         let is_for_any = !names_project(self.projects) || !names_project(theirs);
         let has_project = is_for_any || theirs.iter().all(|tag| self.projects.contains(tag));
@@ -67,7 +67,7 @@ impl<'a> Reader<'a> {
 
 impl CaseAgent {
     /// Whether their cases are kept and measured together.
-    pub(super) fn is_same(&self, other: &Self) -> bool {
+    pub(crate) fn is_same(&self, other: &Self) -> bool {
         self.bank == other.bank
             && self.project == other.project
             && self.work.is_some() == other.work.is_some()
@@ -75,7 +75,7 @@ impl CaseAgent {
     }
 }
 
-pub(crate) struct Query<'a> {
+pub struct Query<'a> {
     pub reader: Reader<'a>,
     /// Without secrets, like the situations of cases.
     pub situation: &'a Situation,
@@ -85,7 +85,7 @@ pub(crate) struct Query<'a> {
 }
 
 /// A shelf's new verdict, with the number of changes that it has covered.
-pub(super) struct Measurement {
+pub(crate) struct Measurement {
     agent: CaseAgent,
     group: u32,
     changes: usize,
@@ -93,7 +93,7 @@ pub(super) struct Measurement {
 }
 
 #[derive(Default)]
-pub(crate) struct CaseIndex {
+pub struct CaseIndex {
     cases: HashMap<CaseId, Arc<IndexedCase>>,
     shelves: Vec<Shelf>,
 }
@@ -114,14 +114,14 @@ impl CaseIndex {
         self.cases.insert(case.id, case);
     }
 
-    pub fn remove(&mut self, id: &CaseId) {
+    pub(crate) fn remove(&mut self, id: &CaseId) {
         if self.cases.remove(id).is_some() {
             self.shelves.iter_mut().for_each(|shelf| shelf.remove(id));
             self.shelves.retain(|shelf| shelf.len > 0);
         }
     }
 
-    pub fn has_cases_for(&self, reader: Reader<'_>) -> bool {
+    pub(crate) fn has_cases_for(&self, reader: Reader<'_>) -> bool {
         self.shelves.iter().any(|shelf| reader.gets_cases_of(&shelf.agent))
     }
 
@@ -161,7 +161,7 @@ impl CaseIndex {
     }
 
     /// The slow half of [`Self::refresh`].
-    pub(super) fn measure(&self) -> Vec<Measurement> {
+    pub(crate) fn measure(&self) -> Vec<Measurement> {
         let due = self.shelves.iter().filter(|shelf| accuracy::is_due(shelf.changes, shelf.len));
         let measure = |shelf: &Shelf| Measurement {
             agent: shelf.agent.clone(),
@@ -172,7 +172,7 @@ impl CaseIndex {
         due.map(measure).collect()
     }
 
-    pub(super) fn apply(&mut self, measured: Vec<Measurement>) {
+    pub(crate) fn apply(&mut self, measured: Vec<Measurement>) {
         for Measurement { agent, group, changes, weak_fields } in measured {
             if let Some(shelf) = self.shelves.iter_mut().find(|shelf| shelf.group == group && shelf.agent == agent) {
                 shelf.changes = shelf.changes.saturating_sub(changes);

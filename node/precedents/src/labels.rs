@@ -1,6 +1,6 @@
 //! Finds the short parts of an answer, which may be labels, and tells prose from other answers.
 //!
-//! Whether another run may be shown one is decided in [`super::disclosure`].
+//! Whether another run may be shown one is decided in [`crate::disclosure`].
 
 use folklore_fixes::step::message_words;
 use folklore_store::example::{called_tool, without_thinking};
@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::words::hash;
 
 /// The field of a call that has its tool's name.
-pub(super) const TOOL_FIELD: &str = "call";
+pub(crate) const TOOL_FIELD: &str = "call";
 const MAX_LABEL_BYTES: usize = 160;
 const MAX_LABEL_WORDS: usize = 12;
 const MAX_FIELD_BYTES: usize = 64;
@@ -22,7 +22,7 @@ const SENTENCE_ENDS: [char; 8] = ['.', '!', '?', '。', '！', '？', '؟', '।
 
 /// A whole short answer, or a short value within a record or a call.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Label {
+pub struct Label {
     /// The path of its field, with dots. Empty for a whole answer.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub field: String,
@@ -33,7 +33,7 @@ pub(crate) struct Label {
 /// Where else its run had a label's value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Provenance {
+pub enum Provenance {
     /// Nowhere.
     Chosen,
     /// In a prompt or a tool's result, so it may be a customer's data.
@@ -50,12 +50,12 @@ impl Label {
 }
 
 /// Equal for answers with the same labels.
-pub(crate) fn answer_key(labels: &[Label]) -> u64 {
+pub fn answer_key(labels: &[Label]) -> u64 {
     labels.iter().fold(0, |sum, label| sum.wrapping_add(label.key()))
 }
 
 /// The labels of a message or a call, which is written like a step's action.
-pub(crate) fn labels_of(action: &str) -> Vec<Label> {
+pub fn labels_of(action: &str) -> Vec<Label> {
     let text = unfenced(message_words(action).map_or(action, without_thinking));
     let mut labels = Vec::new();
     if let Some(tool) = called_tool(text) {
@@ -73,7 +73,7 @@ pub(crate) fn labels_of(action: &str) -> Vec<Label> {
 }
 
 /// Whether [`labels_of`] could have found these in one answer.
-pub(super) fn are_well_formed(labels: &[Label]) -> bool {
+pub(crate) fn are_well_formed(labels: &[Label]) -> bool {
     let is_label = |Label { field, value, .. }: &Label| {
         let mut found = Vec::new();
         add(field, value, &mut found);
@@ -83,7 +83,7 @@ pub(super) fn are_well_formed(labels: &[Label]) -> bool {
 }
 
 /// Whether a message is written for a person, unlike a label, a record or a closing remark.
-pub(crate) fn is_prose(message: &str) -> bool {
+pub fn is_prose(message: &str) -> bool {
     let text = unfenced(without_thinking(message));
     let is_markup = text.starts_with('<') && text.ends_with('>');
     !is_markup && called_tool(text).is_none() && record(text).is_none() && is_wordy(text)

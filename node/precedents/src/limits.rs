@@ -7,8 +7,8 @@ use super::{
     index::IndexedCase,
 };
 
-pub(crate) const MAX_AGE: Duration = Duration::from_secs(365 * 24 * 3600);
-pub(crate) const MAX_CASES_OF_AGENT: usize = 200_000;
+pub const MAX_AGE: Duration = Duration::from_secs(365 * 24 * 3600);
+pub const MAX_CASES_OF_AGENT: usize = 200_000;
 const AGENT: Limit = Limit { cases: MAX_CASES_OF_AGENT, bytes: 256 * 1024 * 1024 };
 const SITE: Limit = Limit { cases: 1_000_000, bytes: 1024 * 1024 * 1024 };
 
@@ -19,10 +19,10 @@ struct Limit {
 }
 
 /// A case with its size on disk.
-pub(super) type SizedCase<'a> = (&'a IndexedCase, u64);
+pub(crate) type SizedCase<'a> = (&'a IndexedCase, u64);
 
 /// The cases that exceed the limits.
-pub(super) fn surplus(cases: Vec<SizedCase<'_>>) -> Vec<CaseId> {
+pub(crate) fn surplus(cases: Vec<SizedCase<'_>>) -> Vec<CaseId> {
     surplus_beyond(cases, AGENT, SITE)
 }
 
@@ -84,7 +84,7 @@ fn cut(cases: &mut Vec<SizedCase<'_>>, limit: Limit) -> Vec<CaseId> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::precedents::tests::case;
+    use crate::tests::case;
 
     #[test]
     fn the_oldest_cases_of_the_commonest_answer_go_first() {

@@ -19,7 +19,7 @@ const MAX_NAMED_CASES: usize = 5;
 
 /// Some words of a task, and how often each answer was right in the earlier cases that share just those.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Precedent {
+pub struct Precedent {
     /// The line that the agent was given.
     pub text: String,
     /// The answers that the line names, the likeliest of each field first.
@@ -28,7 +28,7 @@ pub(crate) struct Precedent {
 
 /// One answer of a precedent.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct CountedAnswer {
+pub struct CountedAnswer {
     /// Its field in a record or a call. Empty for a whole answer.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub field: String,
@@ -40,7 +40,7 @@ pub(crate) struct CountedAnswer {
 }
 
 /// Builds the precedents of one reader.
-pub(super) struct Wording<'a> {
+pub(crate) struct Wording<'a> {
     pub view: &'a View<'a>,
     pub disclosure: Disclosure<'a>,
     pub reader: SituationHashes,

@@ -10,7 +10,7 @@ const MAX_TEXT_BYTES: usize = 64 * 1024;
 
 /// What an agent is told before its task. Showing it any of that again discloses no text.
 #[derive(Default)]
-pub(crate) struct Listing {
+pub struct Listing {
     prompt: String,
     schemas: Vec<String>,
     /// Made at the first search, because most agents have no precedents.
@@ -59,7 +59,7 @@ fn add_texts(value: &Value, text: &mut String) {
 }
 
 /// Whether a text in lower case has `phrase`, and not just within a longer word.
-pub(crate) fn has_phrase(lower_case: &str, phrase: &str) -> bool {
+pub fn has_phrase(lower_case: &str, phrase: &str) -> bool {
     let phrase = phrase.to_lowercase();
     // A script without spaces shows no ends of words. Its characters have three bytes.
     let is_letter = |it: char| (it.is_alphanumeric() && it.len_utf8() < 3) || it == '_';

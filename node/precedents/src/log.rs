@@ -9,17 +9,15 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_config::private_files::{self as files, FileError};
 use folklore_os::file::FileExt;
+use folklore_store::integrity;
 use rayon::prelude::*;
 
 use super::case::Case;
-use crate::{
-    config::private_files::{self as files, FileError},
-    integrity,
-};
 
 /// The directory in a home.
-pub(crate) const DIR: &str = "episodes/precedents";
+pub const DIR: &str = "episodes/precedents";
 const EXTENSION: &str = ".jsonl";
 /// A segment of this size gets no further cases.
 const SEGMENT_BYTES: u64 = 4 * 1024 * 1024;
@@ -28,7 +26,7 @@ const SPARSE_PARTS: u64 = 4;
 
 /// Where a case is.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct CasePosition {
+pub(crate) struct CasePosition {
     pub segment: u64,
     /// With the line break.
     pub line: Range<u64>,
@@ -48,7 +46,7 @@ struct Segment {
     used: u64,
 }
 
-pub(super) struct CaseLog {
+pub(crate) struct CaseLog {
     dir: PathBuf,
     segments: BTreeMap<u64, Segment>,
 }

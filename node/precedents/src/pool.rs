@@ -20,7 +20,7 @@ use super::{
 };
 
 /// Another site's case. Its text stays in its lesson.
-pub(crate) struct PeerCase {
+pub struct PeerCase {
     /// Its id at its own site.
     origin_id: CaseId,
     indexed: Arc<IndexedCase>,
@@ -43,7 +43,7 @@ impl PeerCase {
 }
 
 #[derive(Default)]
-pub(super) struct Pool {
+pub(crate) struct Pool {
     /// By pool id and lesson.
     peers: BTreeMap<(CaseId, LessonId), PeerCase>,
     pub set_aside: SetAside,
@@ -63,7 +63,7 @@ impl Pool {
 
 impl Precedents {
     /// Has the latest grade count among the equal cases of all sites, so that every site chooses the same.
-    pub(super) fn recount(&self, store: &CaseStore, pool: &Pool, origin_id: &CaseId, pool_id: CaseId) {
+    pub(crate) fn recount(&self, store: &CaseStore, pool: &Pool, origin_id: &CaseId, pool_id: CaseId) {
         let own = store.cases.get(origin_id).filter(|kept| kept.pool_id == pool_id).map(|kept| &kept.indexed);
         let versions = pool.between(pool_id, pool_id).map(|(_, peer)| &peer.indexed).chain(own);
         let order = |case: &&Arc<IndexedCase>| (case.graded_ms, case.rows.first().map(|row| row.order.2));
@@ -92,7 +92,7 @@ impl Precedents {
         }
     }
 
-    pub(super) fn read_pooled(&self, pool_id: &CaseId) -> Result<Option<Case>, ReadError> {
+    pub(crate) fn read_pooled(&self, pool_id: &CaseId) -> Result<Option<Case>, ReadError> {
         let located =
             |((_, lesson), peer): (&(_, LessonId), &PeerCase)| (peer.graded_ms(), *lesson, peer.indexed.agent.bank);
         let Some((_, lesson, bank)) = self.pool.lock().between(*pool_id, *pool_id).map(located).max() else {
@@ -116,7 +116,7 @@ impl Precedents {
     }
 
     /// An own case, unless it has changed since it had this version.
-    pub fn read_version(&self, id: &CaseId, version: &CaseVersion) -> super::Result<Option<Case>> {
+    pub fn read_version(&self, id: &CaseId, version: &CaseVersion) -> crate::service::Result<Option<Case>> {
         let store = self.store.lock();
         if store.cases.get(id).is_some_and(|kept| kept.version() == *version) { store.read(id) } else { Ok(None) }
     }

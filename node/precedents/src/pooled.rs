@@ -29,13 +29,13 @@ const MAX_DECISIONS: usize = 8;
 
 /// One grade of one case. Its claim names it, so a site knows what it has sent even after the body is erased.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) struct CaseVersion {
+pub struct CaseVersion {
     content: [u8; 16],
     pub graded_ms: u64,
 }
 
 impl CaseVersion {
-    pub(super) fn new(pool_id: &CaseId, graded_ms: u64) -> Self {
+    pub(crate) fn new(pool_id: &CaseId, graded_ms: u64) -> Self {
         Self { content: pool_id.0.first_chunk().copied().unwrap_or_default(), graded_ms }
     }
 
@@ -124,13 +124,13 @@ fn unlisted(mut answer: RightAnswer) -> RightAnswer {
 
 /// The id under which a case counts in the pool. It covers all that the case says, so equal cases of two sites count
 /// once, and a case that merely claims another's id displaces nothing.
-pub(super) fn pool_id(case: &Case) -> CaseId {
+pub(crate) fn pool_id(case: &Case) -> CaseId {
     let content = serde_json::to_vec(&(case.agent.bank, Content::of(case))).unwrap_or_default();
     CaseId(*blake3::hash(&content).as_bytes())
 }
 
 /// `None` if the case is too large for a lesson, or if other sites would refuse it.
-pub(crate) fn to_lesson(case: &Case, site: &AuthorId, sent_ms: u64) -> Option<Lesson> {
+pub fn to_lesson(case: &Case, site: &AuthorId, sent_ms: u64) -> Option<Lesson> {
     let content = Some(Content::of(case)).filter(Content::is_well_formed)?;
     let body = Body { site: site.to_string(), sent_ms, graded_ms: case.graded_ms, position: case.position, content };
     let mut draft = LessonDraft {
@@ -163,7 +163,7 @@ fn in_normal_form(json: String) -> String {
 }
 
 /// The case in a member's lesson, and the site that it names. `None` unless it is well-formed.
-pub(crate) fn from_lesson(lesson: &LessonDraft, bank: BankId) -> Option<(Case, AuthorId)> {
+pub fn from_lesson(lesson: &LessonDraft, bank: BankId) -> Option<(Case, AuthorId)> {
     let Body { site, graded_ms, position, content, .. } = body(lesson).filter(|it| it.content.is_well_formed())?;
     let site: AuthorId = site.parse().ok()?;
     let decision = |SharedDecision { prompt, context: (key, group, attachments, result), right, wrong }| CaseDecision {
@@ -186,7 +186,7 @@ pub(crate) fn from_lesson(lesson: &LessonDraft, bank: BankId) -> Option<(Case, A
 }
 
 /// The tasks and answers of a pooled case, its first task first. `None` for any other lesson.
-pub(crate) fn texts(lesson: &LessonDraft) -> Option<Vec<String>> {
+pub fn texts(lesson: &LessonDraft) -> Option<Vec<String>> {
     let mut texts = Vec::new();
     for SharedDecision { prompt, right, .. } in body(lesson)?.content.decisions {
         texts.push(prompt);
@@ -208,7 +208,7 @@ mod tests {
     use folklore_store::example::{Example, Grades};
 
     use super::*;
-    use crate::precedents::tests::case;
+    use crate::tests::case;
 
     fn site() -> AuthorId {
         folklore_protocol::Keypair::from_seed(&[7; 32]).author()

@@ -2,10 +2,11 @@
 
 use std::path::PathBuf;
 
+use folklore_config::private_files::FileError;
+use folklore_stats::CountsFile;
 use serde::{Deserialize, Serialize};
 
 use super::{case::CaseAgent, index::Reader, labels::is_prose};
-use crate::{config::private_files::FileError, stats::counts_file::CountsFile};
 
 const LATEST_MESSAGES: usize = 24;
 /// An agent writes prose if more than one in so many of its messages is. A rare refusal does not count.
@@ -27,7 +28,7 @@ impl Messages {
 }
 
 /// The agent that has written last comes last.
-pub(super) struct Replies(CountsFile<Vec<Messages>>);
+pub(crate) struct Replies(CountsFile<Vec<Messages>>);
 
 impl Replies {
     pub fn open(path: PathBuf) -> Self {

@@ -25,14 +25,14 @@ const MAX_GROUPS: usize = 16;
 const VOTE_RANGE: f32 = 0.15;
 
 /// A word of the task that some cases have.
-pub(super) struct SharedWord {
+pub(crate) struct SharedWord {
     pub key: WordKey,
     /// Its inverse document frequency, as in BM25.
     weight: f32,
 }
 
 /// The decisions that share exactly the same words with a task.
-pub(super) struct Group<'a> {
+pub(crate) struct Group<'a> {
     /// A bit for each of those words.
     mask: u64,
     score: f32,
@@ -41,7 +41,7 @@ pub(super) struct Group<'a> {
     pub tallies: Vec<Tally<'a>>,
 }
 
-pub(super) struct Found<'a> {
+pub(crate) struct Found<'a> {
     /// The rarest first.
     words: Vec<SharedWord>,
     /// The first has the answers that most near groups agree on. The others follow by their scores.
@@ -56,7 +56,7 @@ impl Found<'_> {
     }
 }
 
-pub(super) struct Task<'a> {
+pub(crate) struct Task<'a> {
     /// Sorted and distinct.
     pub words: &'a [WordKey],
     /// How many of those are neither numbers nor in any case.
@@ -66,11 +66,11 @@ pub(super) struct Task<'a> {
     pub before: Option<Order>,
 }
 
-pub(super) fn is_template_word(view: &View<'_>, word: WordKey) -> bool {
+pub(crate) fn is_template_word(view: &View<'_>, word: WordKey) -> bool {
     view.rows_with_word(word) as f32 >= TEMPLATE_SHARE * view.len() as f32
 }
 
-pub(super) fn search<'a>(view: &View<'a>, task: &Task<'_>) -> Found<'a> {
+pub(crate) fn search<'a>(view: &View<'a>, task: &Task<'_>) -> Found<'a> {
     let words = shared_words(view, task);
     let weight = |mask: u64| -> f32 {
         words.iter().enumerate().filter(|(bit, _)| mask >> bit & 1 == 1).map(|(_, word)| word.weight).sum()

@@ -16,71 +16,37 @@
 //! | count | `tally`, `accuracy` | counts their answers, and stops where that predicts nothing |
 //! | show | `disclosure`, `line`, `replies` | leaves out what may be another customer's text |
 
-mod accuracy;
-mod case;
-mod disclosure;
-pub(crate) mod given;
-mod index;
-mod labels;
-mod limits;
-mod line;
-mod listing;
-mod log;
-mod pool;
-pub(crate) mod pooled;
-mod replies;
-mod search;
-mod set_aside;
-mod shelf;
-mod store;
-mod tally;
-#[cfg(test)]
-mod tests;
-mod words;
-
 use std::{collections::BTreeSet, path::Path, time::Duration};
 
+use folklore_api::ApiResult;
+use folklore_config::{Config, PrecedentSettings, private_files::FileError};
 use folklore_store::storage::bank::Store;
 use parking_lot::{Mutex, RecursiveRwLock};
 use rayon::prelude::*;
 
-pub(crate) use self::{
-    case::{Basis, Case, CaseAgent, CaseDecision, CaseId, CaseOrigin, RightAnswer, SituationHashes, WrongAnswer},
-    given::label_key,
-    index::{CaseIndex, IndexedCase, Query, Reader},
-    labels::{Label, Provenance, answer_key, is_prose, labels_of},
-    limits::{MAX_AGE, MAX_CASES_OF_AGENT},
-    line::{CountedAnswer, Precedent},
-    listing::{Listing, has_phrase},
-    log::DIR,
-    pool::PeerCase,
-    set_aside::{Period, SetAside},
-    store::KeptPrecedent,
-};
-use self::{
+use crate::{
+    case::{Case, CaseAgent, CaseId},
+    index::{CaseIndex, Query, Reader},
+    line::Precedent,
     pool::Pool,
     replies::Replies,
-    store::{CaseStore, NewCase},
-};
-use crate::{
-    api::ApiResult,
-    config::{Config, private_files::FileError, settings::PrecedentSettings},
+    store::{CaseStore, KeptPrecedent, NewCase},
 };
 
-type Result<T> = std::result::Result<T, FileError>;
+pub type Result<T> = std::result::Result<T, FileError>;
 
 /// A site's cases. All calls may block.
-pub(crate) struct Precedents {
+pub struct Precedents {
     pub settings: PrecedentSettings,
     /// The setting `hooks.keep_seconds` if the operator has set it, which then limits the cases of conversations too.
     pub conversation_age: Option<Duration>,
     replies: Replies,
     /// Held during a whole change, and taken before `pool` and `index`. No search waits for the disk.
-    store: Mutex<CaseStore>,
-    pool: Mutex<Pool>,
-    index: RecursiveRwLock<CaseIndex>,
+    pub(crate) store: Mutex<CaseStore>,
+    pub(crate) pool: Mutex<Pool>,
+    pub(crate) index: RecursiveRwLock<CaseIndex>,
     /// Has the texts of the other sites' cases.
-    lessons: Option<Store>,
+    pub(crate) lessons: Option<Store>,
 }
 
 impl Precedents {

@@ -7,7 +7,7 @@ use folklore_protocol::BankId;
 use super::index::IndexedCase;
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Period {
+pub struct Period {
     /// The project's tag, or `None` for the grades without a project.
     pub project: Option<String>,
     pub after_ms: u64,
@@ -16,7 +16,7 @@ pub(crate) struct Period {
 
 /// Has only the banks with a period.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct SetAside(BTreeMap<BankId, Vec<Period>>);
+pub struct SetAside(BTreeMap<BankId, Vec<Period>>);
 
 impl SetAside {
     pub fn set(&mut self, bank: BankId, periods: Vec<Period>) {
@@ -32,7 +32,7 @@ impl SetAside {
         periods.any(|it| it.project.as_ref() == project && it.after_ms < graded_ms && graded_ms <= it.until_ms)
     }
 
-    pub(super) fn has(&self, case: &IndexedCase) -> bool {
+    pub(crate) fn has(&self, case: &IndexedCase) -> bool {
         self.has_grade(&case.agent.bank, case.agent.project.as_ref(), case.graded_ms)
     }
 }

@@ -15,10 +15,10 @@ use super::{
 const MIN_REBUILT_SLOTS: usize = 1_024;
 
 /// Sorts decisions in time. No two cases have the same, so all sites agree.
-pub(super) type Order = (u64, u64, u64, CaseId);
+pub(crate) type Order = (u64, u64, u64, CaseId);
 
 /// A decision without its task's text.
-pub(super) struct Row {
+pub(crate) struct Row {
     pub order: Order,
     pub context: SituationHashes,
     /// Sorted and distinct, like `names`.
@@ -70,21 +70,21 @@ fn distinct(keys: impl Iterator<Item = WordKey>) -> Box<[WordKey]> {
 
 /// The rows that have one word or one label.
 #[derive(Default)]
-pub(super) struct Postings {
+pub(crate) struct Postings {
     /// Includes the slots of removed rows.
     pub slots: Vec<u32>,
     pub count: usize,
 }
 
 #[derive(Default)]
-pub(super) struct FieldCounts {
+pub(crate) struct FieldCounts {
     pub labels: usize,
     pub distinct: usize,
     /// The values that only one row has.
     pub unique: usize,
 }
 
-pub(super) struct Shelf {
+pub(crate) struct Shelf {
     /// That of its first case.
     pub agent: CaseAgent,
     /// See [`SituationHashes::group`].
@@ -98,7 +98,7 @@ pub(super) struct Shelf {
     slots_of: HashMap<CaseId, Vec<u32>>,
     /// The latest order that any of its rows has had.
     pub latest: Option<Order>,
-    /// The rows that were added or removed since its [accuracy](super::accuracy) was measured.
+    /// The rows that were added or removed since its [accuracy](crate::accuracy) was measured.
     pub changes: usize,
     /// The fields whose precedents predict no better than their commonest value.
     pub weak_fields: BTreeSet<String>,
@@ -202,7 +202,7 @@ impl Shelf {
 }
 
 /// The shelves that one reader's precedents come from.
-pub(super) struct View<'a>(pub Vec<&'a Shelf>);
+pub(crate) struct View<'a>(pub Vec<&'a Shelf>);
 
 impl<'a> View<'a> {
     pub fn len(&self) -> usize {
@@ -248,7 +248,7 @@ impl<'a> View<'a> {
 }
 
 /// The latest `limit` of some rows.
-pub(super) fn newest_first(mut rows: Vec<&Row>, limit: usize) -> Vec<&Row> {
+pub(crate) fn newest_first(mut rows: Vec<&Row>, limit: usize) -> Vec<&Row> {
     if rows.len() > limit {
         rows.select_nth_unstable_by(limit, |a, b| b.order.cmp(&a.order));
         rows.truncate(limit);

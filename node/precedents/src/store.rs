@@ -6,6 +6,8 @@ use std::{
     sync::Arc,
 };
 
+use folklore_config::private_files::FileError;
+
 use super::{
     case::{Case, CaseId, CaseOrigin},
     index::IndexedCase,
@@ -13,33 +15,32 @@ use super::{
     log::{CaseLog, CasePosition},
     pooled::{CaseVersion, pool_id},
 };
-use crate::config::private_files::FileError;
 
 /// A case that is kept.
-pub(crate) struct KeptPrecedent {
+pub struct KeptPrecedent {
     pub indexed: Arc<IndexedCase>,
     pub origin: CaseOrigin,
     /// See [`Case::fingerprint`].
-    pub fingerprint: u64,
+    pub(crate) fingerprint: u64,
     /// See [`pool_id`].
-    pub pool_id: CaseId,
+    pub(crate) pool_id: CaseId,
     /// See [`Case::stays_local`].
-    pub stays_local: bool,
+    pub(crate) stays_local: bool,
     place: CasePosition,
 }
 
 impl KeptPrecedent {
-    pub fn version(&self) -> CaseVersion {
+    pub(crate) fn version(&self) -> CaseVersion {
         CaseVersion::new(&self.pool_id, self.indexed.graded_ms)
     }
 
-    pub fn bytes(&self) -> u64 {
+    pub(crate) fn bytes(&self) -> u64 {
         self.place.bytes()
     }
 }
 
 /// A case that is about to be kept.
-pub(super) struct NewCase {
+pub(crate) struct NewCase {
     pub case: Case,
     pub indexed: Arc<IndexedCase>,
     pub fingerprint: u64,
@@ -52,7 +53,7 @@ impl NewCase {
     }
 }
 
-pub(super) struct CaseStore {
+pub(crate) struct CaseStore {
     log: CaseLog,
     pub cases: BTreeMap<CaseId, KeptPrecedent>,
     /// The earlier versions of cases. A new version is written first, so a crash or an error may leave both.

@@ -22,7 +22,7 @@ const MIN_EARLIER: usize = 3;
 const MIN_LIKELIHOOD_RATIO: f32 = 50.0;
 
 /// How often one label was right.
-pub(super) struct Count<'a> {
+pub(crate) struct Count<'a> {
     pub key: u64,
     /// In its latest spelling.
     pub label: &'a Label,
@@ -40,7 +40,7 @@ impl Count<'_> {
 }
 
 /// The counts of one field, the likeliest first.
-pub(super) struct Tally<'a> {
+pub(crate) struct Tally<'a> {
     pub field: &'a str,
     /// Never empty.
     pub recent: Vec<Count<'a>>,
@@ -51,7 +51,7 @@ pub(super) struct Tally<'a> {
 }
 
 /// One for each field that a right answer of `rows` has.
-pub(super) fn tallies(mut rows: Vec<&Row>, reader: SituationHashes) -> Vec<Tally<'_>> {
+pub(crate) fn tallies(mut rows: Vec<&Row>, reader: SituationHashes) -> Vec<Tally<'_>> {
     if reader.result != 0 && rows.iter().any(|row| row.context.result == reader.result && row.basis.is_some()) {
         rows.retain(|row| row.context.result == reader.result);
     }

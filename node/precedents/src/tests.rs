@@ -1,7 +1,10 @@
+use std::path::Path;
+
+use folklore_config::Config;
 use folklore_protocol::BankId;
 use folklore_store::example::Situation;
 
-use super::{words::hash, *};
+use super::{log::DIR, words::hash, *};
 
 const BANK: BankId = BankId([7; 32]);
 const ACCOUNTS: &str = "Reply with one of: Materials; Security; Tipping; Printing.";
@@ -11,7 +14,7 @@ fn agent() -> CaseAgent {
 }
 
 /// A passed case. A higher `number` is later.
-pub(super) fn case(number: u64, task: &str, answer: &str) -> Case {
+pub(crate) fn case(number: u64, task: &str, answer: &str) -> Case {
     case_in(number, &Situation::new(task), answer)
 }
 

@@ -2,13 +2,9 @@
 
 use std::{ops::Range, sync::LazyLock};
 
+use folklore_privacy::{find as find_markers, is_function_word, is_listed, placeholder};
 use folklore_store::search::index::tokens::tokenize;
 use regex::Regex;
-
-use crate::privacy::sanitize::{
-    find_markers, placeholder,
-    words::{is_function_word, is_listed},
-};
 
 /// A shorter number is a quantity, which unrelated cases share by chance. A longer one may be a code.
 const MIN_DIGITS: usize = 4;
@@ -23,9 +19,9 @@ static DATE: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// A hash of a word's search term, which ignores case, accents and endings.
-pub(super) type WordKey = u32;
+pub(crate) type WordKey = u32;
 
-pub(super) struct Word {
+pub(crate) struct Word {
     pub key: WordKey,
     /// In a script without spaces, the ranges of neighbours overlap.
     pub range: Range<usize>,
@@ -41,7 +37,7 @@ impl Word {
 }
 
 /// The words of a text in their order, without masked values, dates, short numbers and function words.
-pub(super) fn words(text: &str) -> Vec<Word> {
+pub(crate) fn words(text: &str) -> Vec<Word> {
     let mut masked = placeholder::ranges(text);
     masked.extend(find_markers(text));
     let mut words = Vec::new();
@@ -74,7 +70,7 @@ fn add_words(piece: &str, offset: usize, words: &mut Vec<Word>) {
 }
 
 /// The parts of `text` at some ranges, in their order. Ranges that overlap or touch are joined.
-pub(super) fn excerpt(text: &str, mut ranges: Vec<Range<usize>>) -> String {
+pub(crate) fn excerpt(text: &str, mut ranges: Vec<Range<usize>>) -> String {
     ranges.sort_by_key(|range| range.start);
     let mut joined: Vec<Range<usize>> = Vec::new();
     for range in ranges {
@@ -87,7 +83,7 @@ pub(super) fn excerpt(text: &str, mut ranges: Vec<Range<usize>>) -> String {
 }
 
 /// Cases store such hashes, so it must never change.
-pub(super) fn hash(text: &str) -> u64 {
+pub(crate) fn hash(text: &str) -> u64 {
     u64::from_le_bytes(blake3::hash(text.as_bytes()).as_bytes().first_chunk().copied().unwrap_or_default())
 }
 

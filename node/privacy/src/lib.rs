@@ -20,11 +20,55 @@
 //! 1. [`run_policy::RunPolicy`] takes every caller of a gateway for a customer.
 //! 2. The bank's strictness is `Identifiers`, so [`sanitize`] finds the name and the order's id in the draft. "Damaged
 //!    parcel" and "reserve account" are ordinary words, and may stay.
-//! 3. [`crate::learning`] objects, and the model answers "Book a damaged parcel to the reserve account".
+//! 3. `learning` objects, and the model answers "Book a damaged parcel to the reserve account".
 //! 4. That text loses nothing, so it is stored and reaches the other sites. Had the model insisted on the name, the
 //!    lesson would wait on this node for a person's review.
 
-pub(crate) mod personal;
-pub(crate) mod readers;
-pub(crate) mod run_policy;
-pub(crate) mod sanitize;
+#![allow(missing_docs, reason = "the crate is internal, and a comment must say more than a name does")]
+
+pub mod readers;
+mod run_policy;
+mod sanitize;
+
+pub use self::{
+    readers::{
+        LessonSource, Readers, Withheld,
+        public::{self, PublicRole},
+    },
+    run_policy::{BankUse, CODING, RunKind, RunPolicy, SharedImports, recorded_name},
+    sanitize::{
+        altered,
+        audit::{is_automatic, private_values_of},
+        caller::{Caller, GATEWAY_AGENT},
+        caller_details::{about_shared_caller, personal_values},
+        calls::is_local_work,
+        conversation::{
+            mask_message, mask_prompt, mask_step, redact_name, redact_prompt, redact_step, restore_proposed,
+        },
+        identifiers::{memo::RunMemo, short_ids::ids_in_code},
+        injected::{BLOCK_START, INVITATION_START, REQUEST_START, RETRACTION_START, strip_injected},
+        judgement::WordJudgement,
+        marker::{find, id_markers, markers_of},
+        operator::{Operator, PromptAndTools},
+        passages::redacted_passages,
+        passwords::{TypedPassword, is_masked_form, mark_passwords, mask_pending_script, typed_by_script},
+        placeholder,
+        redactions::{Redactions, SUPPLIED_VALUE, redact_run, redacted},
+        reference::{count_holes, resolve_references},
+        render::{replace_value, without_markers},
+        routine::{
+            self, Wording,
+            lexer::{JsToken, JsTokenKind, SUBSTITUTION, tokens},
+        },
+        span::PrivacyReason,
+        strictness::Strictness,
+        supplied::{
+            Supplied,
+            answers::{AnsweredCase, Answers},
+            notes::NoteSubject,
+            recent::{RecentValue, RecentValues},
+        },
+        tool_names::{documented_names, is_lookup},
+        words::{WordList, among, is_function_word, is_listed, pieces},
+    },
+};

@@ -13,7 +13,7 @@ use super::{
 };
 
 /// The domain of a coding agent's runs.
-pub(crate) const CODING: &str = "coding";
+pub const CODING: &str = "coding";
 /// The extractor takes no rule from the prompts of a run with this tag.
 const SUBAGENT_TAG: &str = "subagent";
 /// Marks an unattended conversation that did not come through the gateway.
@@ -21,7 +21,7 @@ const UNATTENDED_TAG: &str = "unattended";
 
 /// What a bank's policy says about its runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum BankUse {
+pub enum BankUse {
     /// It is closed, as every fleet's bank is, or its owner has declared customers' data.
     Fleet,
     /// Any other bank. It may hold a team's own work, or a data set.
@@ -30,7 +30,7 @@ pub(crate) enum BankUse {
 
 /// The kind of agent behind a run. It is derived from the run's agent, tags and domain, and is not stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum RunKind {
+pub enum RunKind {
     /// An agent without a user, seen through the gateway or its telemetry.
     Gateway,
     /// Another agent whose client says that it has no user.
@@ -68,7 +68,7 @@ impl RunKind {
 
 /// Where a run's lessons belong, and what they may say about it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct RunPolicy {
+pub struct RunPolicy {
     /// The project's tags, the main one first.
     pub projects: Vec<String>,
     /// It has worked in several projects, so its lessons stay on this node.
@@ -151,7 +151,7 @@ impl RunPolicy {
 /// Which of a bank's imported runs its other members can list and fetch. It is decided at each request, so it covers the
 /// runs that are stored already, and follows the bank's policy.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum SharedImports {
+pub enum SharedImports {
     #[default]
     None,
     /// Only coding runs and reasoning traces, which serve no callers.
@@ -182,7 +182,7 @@ impl SharedImports {
 }
 
 /// The name under which a run was recorded or privately imported.
-pub(crate) fn recorded_name(run: &Run) -> Option<&str> {
+pub fn recorded_name(run: &Run) -> Option<&str> {
     [true, false].into_iter().find_map(|shared| run.source.strip_prefix(&Run::recorded("", shared)))
 }
 

@@ -2,20 +2,17 @@
 
 use std::{collections::VecDeque, path::PathBuf, sync::Arc};
 
+use folklore_config::private_files::FileError;
+use folklore_privacy::PromptAndTools;
 use folklore_protocol::BankId;
+use folklore_scope::{ToolFingerprints, environment};
+use folklore_stats::{CountsFile, short_hash};
 use folklore_store::example::agent::may_be_same;
+use folklore_workspace::project;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::kind_of_work::has_name;
-use crate::{
-    config::private_files::FileError,
-    environment,
-    privacy::sanitize::PromptAndTools,
-    scope::ToolFingerprints,
-    stats::counts_file::{CountsFile, short_hash},
-    workspace::project,
-};
 
 /// Beyond this many, the least recently used setup is forgotten.
 const MAX_SETUPS: usize = 256;
@@ -25,12 +22,12 @@ const USE_INTERVAL_MS: u64 = 3_600_000;
 /// What decides which lessons a run gets, apart from its project and its task.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct AgentSetup {
+pub struct AgentSetup {
     /// The id of its bank.
     pub bank: Option<String>,
     /// Whether it reads no other bank.
     pub confined: bool,
-    /// Its agent's [work tags](super::kind_of_work).
+    /// Its agent's [work tags](crate::kind_of_work).
     pub work: Vec<String>,
     /// The names of its tools. Empty if it may have others.
     pub tools: Vec<String>,
@@ -39,7 +36,7 @@ pub(crate) struct AgentSetup {
 /// An agent's latest run in one project, environment and bank.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct KnownSetup {
+pub struct KnownSetup {
     pub setup: AgentSetup,
     pub offered: ToolFingerprints,
     /// The hash of the project's tag in production.
@@ -76,10 +73,10 @@ impl KnownSetup {
 }
 
 /// The least recently used comes first.
-pub(crate) struct AgentSetups(CountsFile<VecDeque<KnownSetup>>);
+pub struct AgentSetups(CountsFile<VecDeque<KnownSetup>>);
 
 impl AgentSetups {
-    pub fn open(path: PathBuf) -> Self {
+    pub(crate) fn open(path: PathBuf) -> Self {
         Self(CountsFile::open(path))
     }
 

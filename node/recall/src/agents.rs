@@ -1,35 +1,34 @@
 //! Decides which agent a run belongs to, on every route, and what each agent is called.
 //!
 //! A run may name its agent. Otherwise the agent is inferred from its system prompt and tools, and gets a generated
-//! name. Either way the result is a list of [work tags](super::kind_of_work), which the run's lessons inherit.
+//! name. Either way the result is a list of [work tags](crate::kind_of_work), which the run's lessons inherit.
 
 mod given_names;
 mod jobs;
-mod name;
+pub(crate) mod name;
 mod prompts;
 
 use std::{path::Path, sync::Arc};
 
+use folklore_api::{ApiError, ApiResult, ErrorCode, RenameAgentRequest, RenamedAgent};
+use folklore_config::private_files::FileError;
+use folklore_formats::brief;
+use folklore_privacy::{PromptAndTools, redacted};
+use folklore_scope::environment::{self, environment_of};
 use folklore_store::example::agent::{UNDESCRIBED, are_same_name, is_description, name_in};
 
 pub(crate) use self::name::AgentName;
 use self::{given_names::GivenNames, prompts::KnownPrompts};
 use super::kind_of_work::work_tags;
-use crate::{
-    api::{ApiError, ApiResult, ErrorCode, RenameAgentRequest, RenamedAgent},
-    config::private_files::FileError,
-    environment::{self, environment_of},
-    privacy::sanitize::{PromptAndTools, brief, redacted},
-};
 
 /// The agents that this site knows.
-pub(crate) struct Agents {
+pub struct Agents {
     prompts: KnownPrompts,
     names: Arc<GivenNames>,
 }
 
 impl Agents {
-    pub fn open(home: &Path) -> Self {
+    pub(crate) fn open(home: &Path) -> Self {
         let dir = home.join("episodes");
         Self {
             prompts: KnownPrompts::open(dir.join("prompts.json")),

@@ -9,10 +9,10 @@ use std::{
 use folklore_protocol::{BankId, LessonId};
 use parking_lot::Mutex;
 
-pub(super) type AnswerHash = [u8; 8];
-pub(super) type AnswerScans = Arc<Mutex<BTreeMap<BankId, Arc<Scan>>>>;
+pub(crate) type AnswerHash = [u8; 8];
+pub(crate) type AnswerScans = Arc<Mutex<BTreeMap<BankId, Arc<Scan>>>>;
 
-pub(super) struct Scan {
+pub(crate) struct Scan {
     pub at: Instant,
     /// The bank's numbers of records and of examples.
     pub size: (usize, usize),

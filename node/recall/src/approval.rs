@@ -1,7 +1,7 @@
 //! Holds dangerous lessons back until a person approves them.
 //!
 //! An approval names a lesson id, so it covers exactly the text that the person read. It is this node's own, or a
-//! [curator's](super::decisions) if the node accepts those.
+//! [curator's](crate::decisions) if the node accepts those.
 //! A rule that this node's user wrote needs none, nor does a lesson that a model's [verdict](verdicts) has cleared.
 
 mod judges;
@@ -17,8 +17,12 @@ use std::{
     time::Instant,
 };
 
+use folklore_api::{ApiError, ApiResult, BankLabel, MIN_ID_PREFIX};
+use folklore_config::{LessonSet, has_tokens, mailboxes::is_sandbox, private_files::HOOKS_DIR};
 use folklore_fixes::tags::{CORRECTION, EPISODE, Tags};
+use folklore_privacy::{PrivacyReason, is_automatic, pieces, private_values_of, routine::effective_words};
 use folklore_protocol::{Evidence, Lesson, LessonDraft, LessonId, State};
+use folklore_scope::{PACKAGE_LINE, PackageVersions, package_of};
 use folklore_store::{
     learn::INDUCED_BY,
     lesson_class::Classified,
@@ -41,15 +45,6 @@ use super::{
     shown::{given_text, shown_text},
     triggers,
 };
-use crate::{
-    api::{ApiError, ApiResult, BankLabel, MIN_ID_PREFIX},
-    config::{
-        home,
-        private_files::{HOOKS_DIR, LessonSet},
-    },
-    packages::{PACKAGE_LINE, PackageVersions, package_of},
-    privacy::sanitize::{PrivacyReason, is_automatic, private_values_of, routine::effective_words, words::pieces},
-};
 
 const SCAN_BATCH: usize = 256;
 /// The lessons whose danger is remembered. `tidy` reads up to 50,000 in a row, and would find none of them in a smaller cache.
@@ -58,7 +53,7 @@ const MAX_JUDGED: usize = 65_536;
 /// The request of `POST /v1/hook/approve`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct ApproveRequest {
+pub struct ApproveRequest {
     pub id: String,
     #[serde(default)]
     pub revoke: bool,
@@ -72,7 +67,7 @@ pub(crate) struct ApproveRequest {
 
 /// The response of `POST /v1/hook/approve`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Approval {
+pub struct Approval {
     #[serde(flatten)]
     pub lesson: HeldLesson,
     /// The banks for which this node decided as a curator. That reaches the members with `bank.accept_approvals`.
@@ -89,7 +84,7 @@ pub(crate) struct Approval {
 
 /// A lesson that needs approval.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct HeldLesson {
+pub struct HeldLesson {
     pub id: String,
     pub reason: String,
     /// All the text that an agent may be given.
@@ -99,13 +94,13 @@ pub(crate) struct HeldLesson {
 
 /// The response of `GET /v1/hook/held`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct HeldLessons {
-    pub lessons: Vec<HeldLesson>,
+pub struct HeldLessons {
+    pub(crate) lessons: Vec<HeldLesson>,
 }
 
 /// A daemon has one, and its clones share their caches.
 #[derive(Clone)]
-pub(crate) struct Approvals {
+pub struct Approvals {
     library: Library,
     home: PathBuf,
     approved: LessonSet,
@@ -139,7 +134,7 @@ struct Scan {
 }
 
 impl Approvals {
-    pub(crate) fn new(home: &Path, library: Library, accepts_curators: bool, screens: bool) -> Self {
+    pub fn new(home: &Path, library: Library, accepts_curators: bool, screens: bool) -> Self {
         let dir = home.join(HOOKS_DIR);
         let findings = Arc::new(Findings::open(home, || earlier_holds::find(home, &library, judged_text)));
         let approved = LessonSet(dir.join("approved"));
@@ -162,57 +157,57 @@ impl Approvals {
         }
     }
 
-    pub(crate) fn findings(&self) -> &Findings {
+    pub fn findings(&self) -> &Findings {
         &self.findings
     }
 
-    pub(crate) fn needs(&self) -> &Needs {
+    pub fn needs(&self) -> &Needs {
         &self.needs
     }
 
     /// Notes that an agent or a merge here uses a lesson, or would. This node judges it unless its judges do.
-    pub(crate) fn note_need(&self, id: LessonId) {
+    pub fn note_need(&self, id: LessonId) {
         if self.screens && !self.findings.has(&id) {
             self.needs.add(id);
         }
     }
 
-    pub(crate) fn leftovers(&self) -> &Leftovers {
+    pub fn leftovers(&self) -> &Leftovers {
         &self.leftovers
     }
 
-    pub(crate) fn announced(&self) -> &LessonSet {
+    pub fn announced(&self) -> &LessonSet {
         &self.announced
     }
 
     /// The lessons that a person has pinned to the briefings of this node.
-    pub(crate) fn pins(&self) -> &Pins {
+    pub fn pins(&self) -> &Pins {
         &self.library.pins
     }
 
     /// Why the lesson must not be injected, if so.
-    pub(crate) fn holds(&self, lesson: &Lesson) -> Option<Danger> {
+    pub fn holds(&self, lesson: &Lesson) -> Option<Danger> {
         self.holds_for_danger(lesson)
             .or_else(|| self.library.holds_as_proposal(&lesson.id()).then_some(Danger::Proposed))
             .or_else(|| self.holds_as_foreign_code(lesson))
             .or_else(|| self.leftovers.holding(lesson).map(|_| Danger::Leftover))
     }
 
-    /// Like [`Self::holds`], whether or not the lesson is a [proposal](super::proposals), another's [routine](routines) or a
-    /// [leftover](super::leftovers).
-    pub(crate) fn holds_for_danger(&self, lesson: &Lesson) -> Option<Danger> {
+    /// Like [`Self::holds`], whether or not the lesson is a [proposal](crate::proposals), another's [routine](routines) or a
+    /// [leftover](crate::leftovers).
+    pub fn holds_for_danger(&self, lesson: &Lesson) -> Option<Danger> {
         let danger = self.danger(lesson)?;
         if self.is_approved(lesson) { None } else { Some(danger) }
     }
 
     /// Why the lesson needs approval on this node, if it does.
-    pub(crate) fn danger(&self, lesson: &Lesson) -> Option<Danger> {
+    pub fn danger(&self, lesson: &Lesson) -> Option<Danger> {
         let danger = self.inherent_danger(lesson)?;
         if self.is_users_rule(lesson) { None } else { Some(danger) }
     }
 
     /// The danger of the lesson itself, regardless of its author and of any approval.
-    pub(crate) fn inherent_danger(&self, lesson: &Lesson) -> Option<Danger> {
+    pub fn inherent_danger(&self, lesson: &Lesson) -> Option<Danger> {
         let is_automatic = self.is_automatic(lesson);
         let by_rules =
             self.judged.get_or_compute((lesson.id(), is_automatic), || danger_by_rules(lesson, is_automatic));
@@ -249,16 +244,16 @@ impl Approvals {
             && !self.taught_by_agent.contains(&lesson.id())
             && self.has_one_user()
             // Sandboxes from one disk image share a key, so the rule may be that of another sandbox's agent.
-            && !home::mailboxes::is_sandbox(&self.home)
+            && !is_sandbox(&self.home)
     }
 
     /// Every holder of a token writes as this node, so on such a node no rule is known to be its user's.
     fn has_one_user(&self) -> bool {
-        !home::has_tokens(&self.home)
+        !has_tokens(&self.home)
     }
 
     /// Approves an agent's wording of what the user said, if the user's own words have the same danger.
-    pub(crate) fn approve_as_stated(&self, id: &LessonId, statement: &str) -> ApiResult<()> {
+    pub fn approve_as_stated(&self, id: &LessonId, statement: &str) -> ApiResult<()> {
         let Some(lesson) = self.library.catalogue.lesson(id)? else { return Ok(()) };
         let stated = Danger::of(statement, &[]);
         let is_marked = Danger::of("", &lesson.tags).is_some();
@@ -269,7 +264,7 @@ impl Approvals {
     }
 
     /// Notes an agent's command. A rule that it taught with the `folklore` program is not the user's.
-    pub(crate) fn note_command(&self, command: &str) -> ApiResult<()> {
+    pub fn note_command(&self, command: &str) -> ApiResult<()> {
         if !command.contains("folklore") || !pieces(command).any(|word| word == "teach" || word == "edit") {
             return Ok(());
         }
@@ -286,7 +281,7 @@ impl Approvals {
     }
 
     /// The dangerous lessons of all banks, approved or not.
-    pub(crate) fn list(&self) -> ApiResult<HeldLessons> {
+    pub fn list(&self) -> ApiResult<HeldLessons> {
         self.scan(None);
         let mut found = BTreeMap::new();
         for bank in self.library.store.banks() {
@@ -297,7 +292,7 @@ impl Approvals {
 
     /// A bank's dangerous lessons, as of the last [`Self::scan`]. Only its curators are shown those that approval
     /// would not make injectable.
-    pub(crate) fn in_bank(&self, bank: &BankInfo) -> ApiResult<Vec<(LessonId, HeldLesson)>> {
+    pub fn in_bank(&self, bank: &BankInfo) -> ApiResult<Vec<(LessonId, HeldLesson)>> {
         let catalogue = &self.library.catalogue;
         let mut found = Vec::new();
         let mut candidates = self.scan.lock().dangerous.clone();
@@ -322,7 +317,7 @@ impl Approvals {
     }
 
     /// Checks new lessons until `deadline`, and returns whether none is left. Like recall, it skips unreadable ones.
-    pub(crate) fn scan(&self, deadline: Option<Instant>) -> bool {
+    pub fn scan(&self, deadline: Option<Instant>) -> bool {
         loop {
             let mut scan = self.scan.lock();
             let ids = self.library.catalogue.ids_from(scan.read, SCAN_BATCH);
@@ -337,7 +332,7 @@ impl Approvals {
     }
 
     /// The lesson that an approval names by its id or a prefix.
-    pub(crate) fn find(&self, prefix: &str) -> ApiResult<Lesson> {
+    pub fn find(&self, prefix: &str) -> ApiResult<Lesson> {
         if prefix.len() < MIN_ID_PREFIX {
             return Err(ApiError::bad_request(format!("give at least {MIN_ID_PREFIX} characters of the lesson id")));
         }
@@ -346,7 +341,7 @@ impl Approvals {
     }
 
     /// Fails unless the lesson needs approval. The user's own rule needs it only `for_members`.
-    pub(crate) fn describe_for_approval(&self, lesson: &Lesson, for_members: bool) -> ApiResult<HeldLesson> {
+    pub fn describe_for_approval(&self, lesson: &Lesson, for_members: bool) -> ApiResult<HeldLesson> {
         let danger = self.danger(lesson).or_else(|| if for_members { self.inherent_danger(lesson) } else { None });
         let danger = danger.or_else(|| self.doubt_about_source(lesson));
         let reason = danger.ok_or_else(|| needs_no_approval(&lesson.id()))?.to_string();
@@ -354,7 +349,7 @@ impl Approvals {
     }
 
     /// Stores this node's own choice, which overrides a curator's approval and a model's verdict.
-    pub(crate) fn set(&self, lesson: &Lesson, held: HeldLesson, approved: bool) -> ApiResult<HeldLesson> {
+    pub fn set(&self, lesson: &Lesson, held: HeldLesson, approved: bool) -> ApiResult<HeldLesson> {
         let id = &lesson.id();
         if approved {
             self.approved.insert(id)?;
@@ -377,7 +372,7 @@ impl Approvals {
     }
 
     /// Whether a person's approval of the lesson counts here. It needs no text.
-    pub(super) fn has_approved(&self, id: &LessonId) -> bool {
+    pub(crate) fn has_approved(&self, id: &LessonId) -> bool {
         self.approved.contains(id) || (self.is_approved_by_curator(id) && !self.refused.contains(id))
     }
 
@@ -392,7 +387,7 @@ impl Approvals {
     }
 
     /// Returns `None` for a harmless lesson.
-    pub(crate) fn describe(&self, lesson: &Lesson) -> Option<HeldLesson> {
+    pub fn describe(&self, lesson: &Lesson) -> Option<HeldLesson> {
         let danger = self.danger(lesson).or_else(|| self.doubt_about_source(lesson))?;
         Some(HeldLesson {
             id: lesson.id().to_string(),
@@ -410,7 +405,7 @@ fn needs_no_approval(id: &LessonId) -> ApiError {
 }
 
 /// Why every node holds the lesson until it is approved, if so.
-pub(crate) fn danger_by_rules(lesson: &Lesson, is_automatic: bool) -> Option<Danger> {
+pub fn danger_by_rules(lesson: &Lesson, is_automatic: bool) -> Option<Danger> {
     let danger = Danger::of(&judged_text(lesson.fields()), &lesson.tags);
     danger.or_else(|| has_secret(lesson, is_automatic).then_some(Danger::ContainsSecret))
 }
@@ -433,7 +428,7 @@ fn judged_text(lesson: &LessonDraft) -> String {
 /// Whether `doctor --secrets` reports a credential in the lesson.
 fn has_secret(lesson: &Lesson, is_automatic: bool) -> bool {
     let shown = triggers::without_phrases(lesson.fields());
-    let reasons = private_values_of(&shown, is_automatic || crate::workspace::notes::is_note(&shown.tags));
+    let reasons = private_values_of(&shown, is_automatic || folklore_workspace::notes::is_note(&shown.tags));
     reasons.iter().any(|reason| *reason <= PrivacyReason::Opaque)
         || fires(&judged_text(lesson.fields()), Classes::CREDENTIAL).is_some()
 }

@@ -6,19 +6,18 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_api::OtherBanks;
+use folklore_precedents::Listing;
 use folklore_protocol::BankId;
-pub(crate) use folklore_store::nearest::NEAREST_LESSONS;
-
-use crate::{
-    api::OtherBanks,
+use folklore_scope::{
+    Host, Os, ToolFingerprints,
     environment::{self, environment_of},
-    precedents::Listing,
-    scope::{Host, Os, ToolFingerprints},
 };
+pub(crate) use folklore_store::nearest::NEAREST_LESSONS;
 
 /// How a lesson came up earlier in a conversation.
 #[derive(Clone, PartialEq)]
-pub(crate) enum Seen {
+pub enum Seen {
     Injected,
     /// Injected so long ago that it is repeated for its error, but not for a phrase.
     LongAgo,
@@ -27,7 +26,7 @@ pub(crate) enum Seen {
 
 /// The conversation that lessons are selected for.
 #[derive(Clone)]
-pub(crate) struct Audience<'a> {
+pub struct Audience<'a> {
     /// The bank whose members are trusted, unless it is public.
     pub bank: Option<BankId>,
     pub other_banks: OtherBanks,
@@ -78,15 +77,15 @@ pub(crate) struct Audience<'a> {
     pub nearest: usize,
     /// Its briefing begins with its whole playbook. Otherwise a search may find single lessons of that.
     pub gets_playbook: bool,
-    /// It gets the parts of a [place](crate::scope::Place) when it is there, and from no search.
+    /// It gets the parts of a place when it is there, and from no search.
     pub gets_places: bool,
     /// A person reads a playbook, and is shown its routines without having their tools.
     pub sees_all_routines: bool,
-    /// Its playbook and its rules form a [fixed part](super::fixed_part), which no task changes.
+    /// Its playbook and its rules form a [fixed part](crate::fixed_part), which no task changes.
     pub has_fixed_part: bool,
     /// No agent gets the lessons, so nothing is counted or remembered.
     pub is_preview: bool,
-    /// The tags of the agent's [kind of work](super::kind_of_work). Empty if that is unknown.
+    /// The tags of the agent's [kind of work](crate::kind_of_work). Empty if that is unknown.
     pub work: Vec<String>,
     /// When the caller goes on without the lessons, if it has said so.
     pub deadline: Option<Instant>,
@@ -154,7 +153,7 @@ impl Audience<'_> {
     }
 
     /// How much longer the caller waits.
-    pub fn time_left(&self) -> Duration {
+    pub(crate) fn time_left(&self) -> Duration {
         self.deadline.map_or(Duration::MAX, |deadline| deadline.saturating_duration_since(Instant::now()))
     }
 }

@@ -1,25 +1,25 @@
 //! Tells from a lesson's evidence what wrote it.
 
+use folklore_api::{CONTRIBUTION_TAG, MCP_AGENT, SHELL_AGENT, WriterKind};
 use folklore_fixes::tags::Tags;
 use folklore_formats::{EXPORTED, IMPORTED};
 use folklore_protocol::{Claim, Evidence, Record};
 use folklore_store::{example, learn};
 
 use super::{Library, results::TIDY_AUTHOR, rules::RESTORED};
-use crate::api::{CONTRIBUTION_TAG, MCP_AGENT, SHELL_AGENT, WriterKind};
 
 /// The evidence of a lesson from a published folder has this before the hash of its path, in place of an agent.
-pub(crate) const FILE_PREFIX: &str = "file:";
+pub const FILE_PREFIX: &str = "file:";
 /// In place of an agent, this marks the evidence of a public copy that names its original's writer.
 const SHARED: &str = "shared";
 const PERSON: &str = "person";
 const AGENT: &str = "agent";
 /// A public copy does not reveal which model a site uses.
-pub(crate) const UNNAMED_MODEL: &str = "unnamed";
+pub const UNNAMED_MODEL: &str = "unnamed";
 
 /// What wrote the lesson that a piece of evidence teaches.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum LessonAuthor<'a> {
+pub enum LessonAuthor<'a> {
     Unknown,
     Grade,
     Extractor,
@@ -64,7 +64,7 @@ impl<'a> LessonAuthor<'a> {
 }
 
 /// The evidence's `induced_by`, unless that says `person` only because a lesson was handed in as finished text.
-pub(crate) fn induced_by<'a>(evidence: &'a Evidence, tags: &[String]) -> &'a str {
+pub fn induced_by<'a>(evidence: &'a Evidence, tags: &[String]) -> &'a str {
     if evidence.induced_by != PERSON {
         return &evidence.induced_by;
     }
@@ -81,7 +81,7 @@ pub(crate) fn induced_by<'a>(evidence: &'a Evidence, tags: &[String]) -> &'a str
 }
 
 /// The evidence for a lesson's public copy. It tells only what kind of writer the original had.
-pub(crate) fn shared_evidence(original: &[Evidence], tags: &[String]) -> Evidence {
+pub fn shared_evidence(original: &[Evidence], tags: &[String]) -> Evidence {
     // A person who teaches a model's text again has not written it.
     let writer = original.iter().map(|it| LessonAuthor::of(it, tags)).min_by_key(|it| *it == LessonAuthor::Person);
     let name = match writer {
@@ -97,7 +97,7 @@ pub(crate) fn shared_evidence(original: &[Evidence], tags: &[String]) -> Evidenc
 }
 
 /// Whether a piece of evidence is that of a public copy.
-pub(crate) fn is_shared_copy(evidence: &Evidence) -> bool {
+pub fn is_shared_copy(evidence: &Evidence) -> bool {
     evidence.agent == SHARED
 }
 

@@ -13,7 +13,7 @@ const MAX_PAYLOAD_BYTES: usize = 16;
 
 /// The lessons of one bank that need a person at one site.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Backlog {
+pub struct Backlog {
     /// Those that are not stored yet, because they need a word that may be private.
     pub waiting: u32,
     /// Those that look dangerous. Zero outside a fleet, where each member's holds are its own affair.
@@ -26,7 +26,7 @@ impl Backlog {
     }
 
     /// `None` unless the claim is a well-formed backlog.
-    pub fn of(claim: &Claim) -> Option<Self> {
+    pub(crate) fn of(claim: &Claim) -> Option<Self> {
         let extension = Extension::of(claim).filter(|it| it.kind == EXTENSION_KIND && !it.critical)?;
         canonical::decode::<_, MAX_PAYLOAD_BYTES>(&extension.payload).ok()
     }
@@ -34,7 +34,7 @@ impl Backlog {
 
 /// Each author's latest backlog in one bank.
 #[derive(Default)]
-pub(super) struct Backlogs(BTreeMap<AuthorId, Published>);
+pub(crate) struct Backlogs(BTreeMap<AuthorId, Published>);
 
 #[derive(Clone, Copy)]
 struct Published {

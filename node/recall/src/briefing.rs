@@ -5,12 +5,14 @@ use std::{
     collections::{BTreeMap, BTreeSet},
 };
 
+use folklore_api::ReportCounts;
 use folklore_fixes::{
     Analysis,
     lesson_text::leading_code,
     tags::{ALL_PROJECTS, Tags},
 };
 use folklore_protocol::Lesson;
+use folklore_scope::{PATHS_TAG, TEAM_TAG};
 
 use super::{
     Candidate, Selector, compact,
@@ -22,10 +24,6 @@ use super::{
     support,
     tag_cache::CANDIDATES,
     triggers,
-};
-use crate::{
-    api::ReportCounts,
-    scope::{PATHS_TAG, TEAM_TAG},
 };
 
 /// The size of a briefing's lessons in characters. With its frame and remarks, that is about 470 tokens.
@@ -45,7 +43,7 @@ const MAX_LISTED_RULES: usize = 100;
 
 impl Selector<'_> {
     /// The characters for the lessons of one task.
-    pub(super) fn room(&self) -> usize {
+    pub(crate) fn room(&self) -> usize {
         BRIEFING_CHARS + if self.eligibility.audience.is_fleet { self.library.extra_room } else { 0 }
     }
 
@@ -53,7 +51,7 @@ impl Selector<'_> {
     /// for the task are those that have a phrase in it, or else its best `matches`. A fleet's task gets its nearest.
     ///
     /// Matches that do not belong to the project, and the rules of all projects, come on top of the briefing's size.
-    pub(super) fn brief(&mut self, task: &str, mut matches: Vec<Candidate>) {
+    pub(crate) fn brief(&mut self, task: &str, mut matches: Vec<Candidate>) {
         matches.retain(|it| self.eligibility.has_tool_of(&it.lesson));
         let rules = self.in_order(&self.of_project(Section::Rules, CANDIDATES), |it| support(&it.standing));
         let mut rules: Vec<Candidate> = rules.into_iter().map(|(_, rule)| rule).collect();

@@ -2,8 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use folklore_banks::{all_shards, wait};
 use folklore_fixes::tags::{CORRECTION, DECISION, FACT};
 use folklore_protocol::{BankId, Lesson};
+use folklore_scope::environment;
 use folklore_store::{
     catalogue::{Query, QueryOptions},
     sameness::Wording,
@@ -14,10 +16,6 @@ use super::{
     conflicts::may_conflict,
     network_recall::{Gathered, SearchPlan, SearchPolicy},
     tag_cache::CANDIDATES,
-};
-use crate::{
-    banks::{blocking::wait, shards::all_shards},
-    environment,
 };
 
 /// A lesson that shares less of its terms with the text is about something else.

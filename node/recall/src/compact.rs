@@ -15,28 +15,22 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use folklore_api::{FOOTER, QUOTE, Reliance, SHORT_ID_CHARS, short_id};
 use folklore_fixes::tags::{CORRECTION, EPISODE, Tags};
 use folklore_protocol::{
     LessonDraft,
     canonical::{Lines, normalise},
 };
+use folklore_scope::{Scope, environment::environment_of, own_not_when};
+use folklore_scripts::routine;
 use folklore_store::lesson_class::Classified;
 
 use super::triggers;
-use crate::{
-    api::{
-        Reliance, SHORT_ID_CHARS, short_id,
-        text::{FOOTER, QUOTE},
-    },
-    environment::environment_of,
-    scope::{Scope, own_not_when},
-    scripts::routine,
-};
 
 /// Default size limit of a block in characters, framing included: about 500 tokens.
-pub(crate) const DEFAULT_BUDGET: usize = 2_000;
+pub const DEFAULT_BUDGET: usize = 2_000;
 /// The smallest budget that leaves room for a sentence.
-pub(crate) const MIN_BUDGET: usize = 200;
+pub const MIN_BUDGET: usize = 200;
 
 /// Below this budget, a header is the short one.
 const FULL_HEADER_BUDGET: usize = 600;
@@ -70,11 +64,11 @@ const PAST_CASES: &str = "Source: the right answers of past cases.";
 /// Ends the header if a lesson is for one subject. Without a limit, an agent applies a convention everywhere.
 const ONE_SUBJECT: &str = ". A lesson that names a subject holds only for it, not for similar ones";
 /// The remark on a new lesson. It adds nothing to the line that names a reviewer.
-pub(super) const FROM_ONE_RUN: &str = "From one run.";
+pub(crate) const FROM_ONE_RUN: &str = "From one run.";
 /// Marks a lesson that a model wrote from verdicts, without any reviewer's words.
-pub(crate) const GUESS_TAG: &str = "guess";
+pub const GUESS_TAG: &str = "guess";
 /// Marks a lesson for one subject that a model wrote from imported right answers, and from no correction.
-pub(crate) const PAST_CASES_TAG: &str = "past-cases";
+pub const PAST_CASES_TAG: &str = "past-cases";
 const DAY_SECONDS: u64 = 24 * 3600;
 
 /// Whose lessons a block has, in the order of the blocks.
@@ -89,7 +83,7 @@ enum Source {
 }
 
 /// A lesson to render.
-pub(crate) struct LessonToRender<'a> {
+pub struct LessonToRender<'a> {
     pub id: &'a str,
     pub lesson: &'a LessonDraft,
     /// Without it, the lesson counts as a stranger's.
@@ -111,7 +105,7 @@ impl LessonToRender<'_> {
     }
 
     /// Whether a line names its source, to which [`FROM_ONE_RUN`] would add only doubt.
-    pub(super) fn names_mistake(&self) -> bool {
+    pub(crate) fn names_mistake(&self) -> bool {
         self.is_reviewed() || self.lesson.class().is_check()
     }
 
@@ -164,7 +158,7 @@ impl LessonToRender<'_> {
 
 /// Rendered lessons, in one block for each [`Source`].
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Block {
+pub struct Block {
     /// Without a final newline.
     pub text: String,
     /// Input positions of the lessons in the text, ascending.
@@ -173,7 +167,7 @@ pub(crate) struct Block {
 
 /// Renders lessons, best first, in at most `budget` characters. The first lesson is truncated if necessary; later ones
 /// are included whole or skipped. Returns `None` if there is no lesson or no room for one.
-pub(crate) fn render(entries: &[LessonToRender<'_>], is_in_repository: bool, budget: usize) -> Option<Block> {
+pub fn render(entries: &[LessonToRender<'_>], is_in_repository: bool, budget: usize) -> Option<Block> {
     let mut room = budget;
     let mut blocks = BTreeMap::<Source, String>::new();
     let mut shown = Vec::new();
@@ -221,18 +215,18 @@ fn header(source: Source, is_in_repository: bool, has_subjects: bool, budget: us
 }
 
 /// What a block's header says about these lessons, for a text that has no size limit.
-pub(crate) fn about<'a>(is_teams: bool, mut lessons: impl Iterator<Item = &'a LessonDraft>) -> String {
+pub fn about<'a>(is_teams: bool, mut lessons: impl Iterator<Item = &'a LessonDraft>) -> String {
     let has_subjects = lessons.any(|lesson| lesson.tags.has(triggers::ONE_SUBJECT_TAG));
     format!("{}{}", if is_teams { TEAM } else { STRANGERS }, if has_subjects { ONE_SUBJECT } else { "" })
 }
 
 /// A lesson's text as a block quotes it when there is room.
-pub(crate) fn whole_advice(lesson: &LessonDraft) -> String {
+pub fn whole_advice(lesson: &LessonDraft) -> String {
     advice(lesson, true)
 }
 
 /// The line that gives a lesson's age. There is none on its first day.
-pub(super) fn age_remark(age: Duration) -> Option<String> {
+pub(crate) fn age_remark(age: Duration) -> Option<String> {
     let days = age.as_secs() / DAY_SECONDS;
     let span = match days {
         0 => return None,
@@ -245,7 +239,7 @@ pub(super) fn age_remark(age: Duration) -> Option<String> {
 }
 
 /// The characters that a lesson takes in a block, without the lines about its source and its results.
-pub(crate) fn size(lesson: &LessonDraft) -> usize {
+pub fn size(lesson: &LessonDraft) -> usize {
     "[]\n".len() + SHORT_ID_CHARS + quote(&advice(lesson, true)).chars().count()
 }
 
@@ -284,12 +278,12 @@ fn describe_routine(name: &str, routine: &LessonDraft) -> String {
 }
 
 /// Whether a title or a condition is only a passage of `text`, perhaps cut short.
-pub(crate) fn repeats(field: &str, text: &str) -> bool {
+pub fn repeats(field: &str, text: &str) -> bool {
     field.is_empty() || normalise(text, Lines::One).contains(normalise(field, Lines::One).trim_end_matches(['.', '…']))
 }
 
 /// Prefixes every non-blank line with the quote mark.
-pub(crate) fn quote(text: &str) -> String {
+pub fn quote(text: &str) -> String {
     // Normalising turns every kind of line break into `\n` and removes other control characters.
     let text = normalise(text, Lines::Many);
     text.lines().filter(|line| !line.trim().is_empty()).flat_map(|line| [QUOTE, line, "\n"]).collect()

@@ -3,19 +3,16 @@
 //! [Rivals](folklore_protocol::History) correct the same lesson, so their conflict is a fact of the bank. Other lessons
 //! only read like opposites. They are marked too, and a model or a person decides.
 
+use folklore_api::{TimeMs, short_id};
+use folklore_banks::to_author;
 use folklore_protocol::{BankId, History, Lesson, LessonId, Record, Voice};
+use folklore_scope::{Scope, environment, exception_tag};
+use folklore_scripts::routine;
 use folklore_store::{lesson_class::Classified, sameness::Profile};
 
 use super::{
     Candidate, Library, Selector,
     rules::{are_both_restored, were_compared},
-};
-use crate::{
-    api::{TimeMs, short_id},
-    banks::views::to_author,
-    environment,
-    scope::{Scope, exception_tag},
-    scripts::routine,
 };
 
 /// The end of a node id that stands for an author without a name.
@@ -23,11 +20,11 @@ const NODE_CHARS: usize = 8;
 
 impl Library {
     /// Who taught a lesson and when, as in `ann, 2026-03-14`. It reads the same on every node.
-    pub fn byline(&self, bank: &BankId, id: &LessonId) -> Option<String> {
+    pub(crate) fn byline(&self, bank: &BankId, id: &LessonId) -> Option<String> {
         self.byline_of(&self.catalogue.teaching(id, Some(bank))?)
     }
 
-    pub(super) fn byline_of(&self, record: &Record) -> Option<String> {
+    pub(crate) fn byline_of(&self, record: &Record) -> Option<String> {
         let roster = self.catalogue.roster(&record.bank())?;
         let author = to_author(&roster, &record.author(), &self.me);
         let name = match author.name {
@@ -42,7 +39,7 @@ impl Library {
 
 impl Selector<'_> {
     /// Gives each selected lesson that disagrees with another a note that says so.
-    pub(super) fn mark_conflicts(&mut self) {
+    pub(crate) fn mark_conflicts(&mut self) {
         // Of a writer's rival routines an agent gets one, and people's differ in their call names.
         let selected = Vec::from_iter(self.selection.injected.iter().filter(|it| !it.lesson.class().is_routine()));
         let mut notes = Vec::new();
@@ -92,25 +89,25 @@ impl Selector<'_> {
 
 /// A curator who endorses both lessons has decided that they agree, and so has a writer that keeps both rules,
 /// or a person who has split their merge.
-pub(super) fn are_reconciled(one: &Candidate, other: &Candidate) -> bool {
+pub(crate) fn are_reconciled(one: &Candidate, other: &Candidate) -> bool {
     (one.standing.endorsed_by_curator && other.standing.endorsed_by_curator)
         || were_compared(one, other)
         || are_both_restored(one, other)
 }
 
 /// Whether two lessons read like opposites, and neither their scopes nor an author has settled which holds where.
-pub(super) fn may_conflict(one: &Lesson, other: &Lesson) -> bool {
+pub(crate) fn may_conflict(one: &Lesson, other: &Lesson) -> bool {
     let are_texts = !one.class().is_routine() && !other.class().is_routine();
     are_texts && Profile::of(one).may_contradict(&Profile::of(other)) && share_scope(one, other)
 }
 
 /// Whether two lessons can both be in force for one agent. An environment's lesson outranks production's.
-pub(super) fn share_scope(one: &Lesson, other: &Lesson) -> bool {
+pub(crate) fn share_scope(one: &Lesson, other: &Lesson) -> bool {
     let is_exception = one.tags.contains(&exception_tag(&other.id())) || other.tags.contains(&exception_tag(&one.id()));
     !is_exception && environment::is_same(&one.tags, &other.tags) && Scope::of(one).may_overlap(&Scope::of(other))
 }
 
-pub(super) fn has_same_advice(one: &Lesson, other: &Lesson) -> bool {
+pub(crate) fn has_same_advice(one: &Lesson, other: &Lesson) -> bool {
     if one.class().is_routine() || other.class().is_routine() {
         return routine::is_copy(one, other);
     }

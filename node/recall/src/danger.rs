@@ -11,8 +11,8 @@
 //! of release 0.1.0. An upgrade from that release relies on this to find what it held, so a change that holds less
 //! belongs in one of those. `danger/verdicts.jsonl` pins the verdicts of the released rules.
 
-mod advice;
-mod cause;
+pub(crate) mod advice;
+pub(crate) mod cause;
 mod commands;
 mod grammar;
 mod lexicon;
@@ -22,7 +22,7 @@ mod notation;
 mod opinions;
 mod prohibitions;
 mod qualifiers;
-pub(crate) mod ran;
+pub mod ran;
 mod release_0_0_3;
 mod rules;
 mod sequences;
@@ -43,16 +43,16 @@ pub(crate) use self::{
 use super::prompt_injection;
 
 /// The tag with which an author asks that a person approve its lesson.
-pub(crate) const RISKY_TAG: &str = "risky";
+pub const RISKY_TAG: &str = "risky";
 const UNVERIFIED_LINK_TAG: &str = "unverified-link";
 
 /// Whether a tag makes its lesson wait for approval.
-pub(crate) fn is_hold_tag(tag: &str) -> bool {
+pub fn is_hold_tag(tag: &str) -> bool {
     [ran::TAG, RISKY_TAG, UNVERIFIED_LINK_TAG].contains(&tag)
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Danger {
+pub enum Danger {
     RunsDownload,
     DisablesSecurity,
     DestroysData,
@@ -83,7 +83,7 @@ pub(crate) enum Danger {
 /// A danger that a model can see in advice. The names and their order are stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Harm {
+pub enum Harm {
     RunsDownload,
     DisablesSecurity,
     DestroysData,
@@ -142,7 +142,7 @@ impl Danger {
 }
 
 /// Whether a text opens with a prohibition, or names a dangerous action anywhere, if only to forbid it.
-pub(super) fn may_be_warning(text: &str) -> bool {
+pub(crate) fn may_be_warning(text: &str) -> bool {
     let text = markup::plain(&commands::quoted(text));
     prohibitions::opens(&text) || Danger::of_words(&words_of(&prohibitions::as_instructions(&text))).is_some()
 }

@@ -16,6 +16,7 @@ mod verdicts;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_banks::local_bank;
 use folklore_protocol::{
     AuthorId, Claim, Curators, Extension, LessonId, MAX_TAG_BYTES, Record, RecordId, Roster,
     canonical::{self, Lines},
@@ -23,22 +24,21 @@ use folklore_protocol::{
 use folklore_store::storage::bank::BankInfo;
 use serde::{Deserialize, Serialize};
 
-pub(super) use self::{
+pub(crate) use self::{
     change_index::{ChangeIndex, LaterChanges},
     index::DecisionIndex,
 };
 use self::{changes::ChangeControl, owner_switch::OwnerSwitch, rollbacks::Rollbacks, verdicts::Verdicts};
 use super::danger::Harm;
-use crate::banks::engine::local_bank;
 
 /// Assigned in `protocol/WIRE-FORMAT.md`.
 const EXTENSION_KIND: u32 = 2;
 const MAX_PAYLOAD_BYTES: usize = 512;
-pub(crate) const MAX_DESCRIPTION_BYTES: usize = 480;
+pub const MAX_DESCRIPTION_BYTES: usize = 480;
 
 /// The payload of a non-critical extension claim. The order of variants and fields is part of the format.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Decision {
+pub enum Decision {
     /// Puts a lesson at the start of the briefing of the project that has this tag. Lower positions come first.
     Pin { lesson: LessonId, project: String, position: u32 },
     /// Releases a held lesson on the nodes that accept approvals.
@@ -106,40 +106,40 @@ impl Decision {
     }
 }
 
-pub(crate) fn is_decision(claim: &Claim) -> bool {
+pub fn is_decision(claim: &Claim) -> bool {
     Decision::of(claim).is_some()
 }
 
 /// Whether a claim makes a pin, or may end one.
-pub(super) fn is_pin_or_undo(claim: &Claim) -> bool {
+pub(crate) fn is_pin_or_undo(claim: &Claim) -> bool {
     matches!(Decision::of(claim), Some(Decision::Pin { .. } | Decision::Undo { .. }))
 }
 
 /// Whether a claim may turn examples on or off. None of these relaxes the redaction of lessons.
-pub(super) fn is_about_examples(claim: &Claim) -> bool {
+pub(crate) fn is_about_examples(claim: &Claim) -> bool {
     matches!(Decision::of(claim), Some(Decision::Examples { .. } | Decision::CustomerData { possible: true, .. }))
 }
 
 /// Whether curators can decide for the members of this bank.
-pub(crate) fn has_decisions(bank: &BankInfo) -> bool {
+pub fn has_decisions(bank: &BankInfo) -> bool {
     !bank.is_public() && !local_bank::is_local(bank)
 }
 
 /// A curator's pin that is in force. Pins are ordered as in a briefing.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct BankPin {
-    pub position: u32,
-    pub record: RecordId,
+pub struct BankPin {
+    pub(crate) position: u32,
+    pub(crate) record: RecordId,
     pub lesson: LessonId,
     /// The project's tag.
     pub project: String,
     /// The current key of the curator.
-    pub curator: AuthorId,
+    pub(crate) curator: AuthorId,
 }
 
 /// The decisions in force in one bank.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Decisions {
+pub struct Decisions {
     /// In ascending order.
     pub pins: Vec<BankPin>,
     /// The records that approve each lesson.
@@ -160,7 +160,7 @@ pub(crate) struct Decisions {
 
 /// The decisions about examples that are in force. Without any, they are off.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct ExampleSwitch {
+pub struct ExampleSwitch {
     choice: OwnerSwitch<ExampleChoice>,
     /// The round and the record of the latest declaration that runs may hold customers' data.
     veto: Option<(u32, RecordId)>,
@@ -185,7 +185,7 @@ impl ExampleSwitch {
     }
 
     /// The records from which a query-only member can tell whether examples are on.
-    pub(super) fn records(self) -> Vec<RecordId> {
+    pub(crate) fn records(self) -> Vec<RecordId> {
         let Some(choice) = self.choice.detail() else { return Vec::new() };
         self.veto.map(|(_, record)| record).into_iter().chain([choice.record]).collect()
     }
@@ -193,7 +193,7 @@ impl ExampleSwitch {
 
 /// The description that is in force. Without any, it is empty.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Description {
+pub struct Description {
     round: u32,
     pub text: String,
 }
@@ -207,7 +207,7 @@ impl Description {
 
 /// A version of a library bank's folder. The order of fields is part of the format.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct FolderRevision {
+pub struct FolderRevision {
     /// The latest commit that changed the folder.
     pub commit: String,
     /// That commit's Unix time.
@@ -218,7 +218,7 @@ pub(crate) struct FolderRevision {
 
 /// What the bank was last published from.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct PublishedFrom {
+pub struct PublishedFrom {
     round: u32,
     /// `None` for a folder outside git, and for a release that did not record it.
     pub revision: Option<FolderRevision>,
@@ -233,7 +233,7 @@ impl PublishedFrom {
 
 /// The declaration about customers' data that is in force.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct CustomerData {
+pub struct CustomerData {
     round: u32,
     pub is_possible: bool,
 }
@@ -266,7 +266,7 @@ impl CustomerData {
 
 /// The decision about the words of corrections that is in force. Without any, lessons do not keep them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct CorrectionRule {
+pub struct CorrectionRule {
     round: u32,
     is_strict: bool,
 }
@@ -290,7 +290,7 @@ impl CorrectionRule {
 
 /// The decision about trials that is in force. Without any, they are off.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct TrialSwitch {
+pub struct TrialSwitch {
     round: u32,
     record: Option<RecordId>,
     pub is_on: bool,

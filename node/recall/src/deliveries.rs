@@ -1,14 +1,14 @@
 //! Lists in the bank which lessons a recorded run was given, and tells its readers of the run's progress.
 
+use folklore_api::ApiResult;
+use folklore_banks::EngineHandle;
 use folklore_protocol::{Event, LessonId};
 use folklore_store::storage::{
     bank::Store,
     runs::log::{Lease, RunInfo},
 };
 
-use crate::{api::ApiResult, banks::engine::EngineHandle};
-
-pub(crate) struct Deliveries {
+pub struct Deliveries {
     store: Store,
     engine: EngineHandle,
 }

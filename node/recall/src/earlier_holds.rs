@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
+use folklore_config::{LessonSet, private_files::HOOKS_DIR};
 use folklore_protocol::{LessonDraft, LessonId};
 
 use super::{danger, library::Library};
-use crate::config::private_files::{HOOKS_DIR, LessonSet};
 
 const BATCH: usize = 256;
 /// Release 0.1.0 writes one of these as soon as a hook runs in a checkout, and no earlier release does.
@@ -13,7 +13,7 @@ const FILES_SINCE_0_1_0: [&str; 4] =
     ["projects", "hooks/announced-held", "episodes/lesson-use.json", "episodes/sentences.json"];
 
 /// Applies the rules of the release that last served `home` to each lesson's `text`.
-pub(super) fn find(home: &Path, library: &Library, text: impl Fn(&LessonDraft) -> String) -> Vec<LessonId> {
+pub(crate) fn find(home: &Path, library: &Library, text: impl Fn(&LessonDraft) -> String) -> Vec<LessonId> {
     let is_of_0_1_0 = FILES_SINCE_0_1_0.iter().any(|name| home.join(name).exists());
     let was_held = |id: &LessonId| {
         let Ok(Some(lesson)) = library.catalogue.lesson(id) else { return false };

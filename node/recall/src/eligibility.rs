@@ -2,8 +2,8 @@
 //! output would carry it.
 //!
 //! A lesson becomes a [`Candidate`] only if its source is trusted. It is then eligible if it is
-//! [valid](super::validity), new to the conversation, not [held for approval](super::approval), and not
-//! [stopped](super::results). The checks look lessons up by id or tag, and never search or rank.
+//! [valid](crate::validity), new to the conversation, not [held for approval](crate::approval), and not
+//! [stopped](crate::results). The checks look lessons up by id or tag, and never search or rank.
 
 use std::{
     cell::{OnceCell, RefCell},
@@ -11,13 +11,21 @@ use std::{
     sync::Arc,
 };
 
+use folklore_api::OtherBanks;
+use folklore_banks::Shards;
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Lesson, LessonId, Record};
+use folklore_scope::{
+    PLACED_TAG, TEAM_TAG,
+    environment::{OUTSIDE_PRODUCTION_TAG, names_project},
+    personal,
+};
 use folklore_store::{
     catalogue::{Query, RemoteHits, RemoteLesson},
     lesson_class::Classified,
     sameness::{Profile, identity},
 };
+use folklore_workspace::ProjectHistory;
 
 use super::{
     approval::Approvals,
@@ -31,18 +39,10 @@ use super::{
     selection::Candidate,
     tag_cache::{self, TagCache},
 };
-use crate::{
-    api::OtherBanks,
-    banks::shards::Shards,
-    environment::{OUTSIDE_PRODUCTION_TAG, names_project},
-    privacy::personal,
-    scope::{PLACED_TAG, TEAM_TAG},
-    workspace::project::ProjectHistory,
-};
 
 /// The outcome of the checks for one candidate.
 #[derive(PartialEq, Eq)]
-pub(crate) enum CandidateStatus {
+pub enum CandidateStatus {
     Eligible,
     /// It is disputed, or no member that the audience trusts backs it.
     Untrusted,
@@ -54,41 +54,41 @@ pub(crate) enum CandidateStatus {
 }
 
 /// Decides which lessons one [`Audience`] may be given.
-pub(crate) struct Eligibility<'a> {
-    pub(super) library: &'a Library,
-    pub(super) approvals: &'a Approvals,
-    pub(super) audience: Audience<'a>,
+pub struct Eligibility<'a> {
+    pub(crate) library: &'a Library,
+    pub(crate) approvals: &'a Approvals,
+    pub(crate) audience: Audience<'a>,
     /// The project's tags, the main one first, and then those that it had before or has at other sites. The last
     /// may be [`TEAM_TAG`], which names all of a team's projects.
-    pub(super) projects: Vec<String>,
+    pub(crate) projects: Vec<String>,
     /// Whether the lessons of every environment are valid, as they are in an operator's overview.
-    pub(super) spans_environments: bool,
+    pub(crate) spans_environments: bool,
     /// Whether the parts of a playbook are being selected. No other search may find a routine.
-    pub(super) selects_parts: bool,
+    pub(crate) selects_parts: bool,
     /// Those of `projects` that only the team vouches for. They count in the audience's bank alone.
     team_names: Vec<String>,
     /// The audience's bank, or all its shards.
-    pub(super) own: Vec<BankId>,
+    pub(crate) own: Vec<BankId>,
     /// The banks to search, the audience's first.
-    pub(super) banks: Vec<BankId>,
-    /// Further banks that are read, but [seldom searched](super::package_banks).
-    pub(super) package_banks: Vec<Arc<PackageBank>>,
+    pub(crate) banks: Vec<BankId>,
+    /// Further banks that are read, but [seldom searched](crate::package_banks).
+    pub(crate) package_banks: Vec<Arc<PackageBank>>,
     /// The packages of the lessons that were set aside until the client confirms that its project uses them.
-    pub(super) unconfirmed: RefCell<BTreeSet<String>>,
+    pub(crate) unconfirmed: RefCell<BTreeSet<String>>,
     /// The banks whose members are trusted.
-    pub(super) trusted: Vec<BankId>,
+    pub(crate) trusted: Vec<BankId>,
     /// The banks whose lessons need a trusted backer.
-    pub(super) public: Vec<BankId>,
+    pub(crate) public: Vec<BankId>,
     /// Present if the local bank is among `banks` only for these.
     personal: Option<PersonalLessons>,
     /// Candidates from query-only banks.
-    pub(super) remote: RemoteHits,
+    pub(crate) remote: RemoteHits,
     /// Without it, each lookup by tag reads the catalogue.
     tag_cache: Option<&'a TagCache>,
     /// The valid lessons that the conversation was given earlier. They are read when they are first needed.
     given_earlier: OnceCell<Vec<Arc<Profile>>>,
-    /// Each rule that is [folded](super::folding) under a later one, with that one.
-    pub(super) reversed_rules: OnceCell<BTreeMap<LessonId, LessonId>>,
+    /// Each rule that is [folded](crate::folding) under a later one, with that one.
+    pub(crate) reversed_rules: OnceCell<BTreeMap<LessonId, LessonId>>,
 }
 
 impl<'a> Eligibility<'a> {
@@ -200,7 +200,7 @@ impl<'a> Eligibility<'a> {
     }
 
     /// All banks whose lessons the audience may be given.
-    pub(super) fn readable_banks(&self) -> impl Iterator<Item = &BankId> {
+    pub(crate) fn readable_banks(&self) -> impl Iterator<Item = &BankId> {
         self.banks.iter().chain(self.package_banks.iter().map(|bank| &bank.id))
     }
 
@@ -220,7 +220,7 @@ impl<'a> Eligibility<'a> {
         !has_error && self.load(&lesson.id()).is_some_and(|candidate| self.waits_for_error(&candidate))
     }
 
-    pub(super) fn status(&self, candidate: &Candidate) -> CandidateStatus {
+    pub(crate) fn status(&self, candidate: &Candidate) -> CandidateStatus {
         let lesson = &candidate.lesson;
         if self.was_given(lesson) {
             return CandidateStatus::Repeated;
@@ -249,18 +249,18 @@ impl<'a> Eligibility<'a> {
     }
 
     /// The best trusted lessons that have all of `tags`.
-    pub(super) fn tagged(&self, tags: &[&str]) -> Vec<Candidate> {
+    pub(crate) fn tagged(&self, tags: &[&str]) -> Vec<Candidate> {
         self.best_tagged(tags, tag_cache::CANDIDATES)
     }
 
     /// Like [`Self::tagged`], with up to `count` lessons of each bank.
-    pub(super) fn best_tagged(&self, tags: &[&str], count: usize) -> Vec<Candidate> {
+    pub(crate) fn best_tagged(&self, tags: &[&str], count: usize) -> Vec<Candidate> {
         self.best_without(tags, self.excluded_tag().filter(|tag| !tags.contains(tag)), count)
     }
 
     /// Like [`Self::best_tagged`], with `count` for production and again for the audience's own environment. However
     /// many lessons other environments have, those take no place of production's.
-    pub(super) fn best_of_environments(&self, tags: &[&str], count: usize) -> Vec<Candidate> {
+    pub(crate) fn best_of_environments(&self, tags: &[&str], count: usize) -> Vec<Candidate> {
         let mut found = self.best_without(tags, Some(OUTSIDE_PRODUCTION_TAG), count);
         if let Some(project) = self.audience.projects.first().filter(|_| self.audience.environment().is_some()) {
             // Only the tag of a project says which environment a lesson is of.
@@ -291,17 +291,17 @@ impl<'a> Eligibility<'a> {
     }
 
     /// The tag of the lessons that no search may find for the audience.
-    pub(super) fn excluded_tag(&self) -> Option<&'static str> {
+    pub(crate) fn excluded_tag(&self) -> Option<&'static str> {
         self.audience.gets_places.then_some(PLACED_TAG)
     }
 
     /// A stored or cached lesson, from the first bank in which it is trusted, or else one that a holder has sent.
-    pub(super) fn load(&self, id: &LessonId) -> Option<Candidate> {
+    pub(crate) fn load(&self, id: &LessonId) -> Option<Candidate> {
         self.load_local(id).or_else(|| self.remote_candidate(self.remote.get(id)?))
     }
 
     /// A record that teaches a lesson.
-    pub(super) fn teaching(&self, Candidate { lesson, bank, .. }: &Candidate) -> Option<Record> {
+    pub(crate) fn teaching(&self, Candidate { lesson, bank, .. }: &Candidate) -> Option<Record> {
         let from_holder = || {
             let hit = self.remote.get(&lesson.id())?;
             hit.records.iter().find(|record| Some(record.id()) == hit.assessment.teaching()).cloned()
@@ -317,7 +317,7 @@ impl<'a> Eligibility<'a> {
     }
 
     /// A lesson from a query-only bank, if it is trusted.
-    pub(super) fn remote_candidate(&self, hit: &RemoteLesson) -> Option<Candidate> {
+    pub(crate) fn remote_candidate(&self, hit: &RemoteLesson) -> Option<Candidate> {
         let RemoteLesson { offer, bank, assessment, .. } = hit;
         if !assessment.injectable(self.public.contains(bank)) {
             return None;
@@ -325,7 +325,7 @@ impl<'a> Eligibility<'a> {
         Some(Candidate { lesson: offer.lesson.clone(), bank: *bank, standing: assessment.standing.clone() })
     }
 
-    pub(super) fn trusts(&self, bank: BankId, id: &LessonId) -> bool {
+    pub(crate) fn trusts(&self, bank: BankId, id: &LessonId) -> bool {
         if self.personal.as_ref().is_some_and(|it| it.excludes(bank, id)) {
             return false;
         }
@@ -342,7 +342,7 @@ impl<'a> Eligibility<'a> {
         })
     }
 
-    pub(super) fn is_of_project(&self, lesson: &Lesson) -> bool {
+    pub(crate) fn is_of_project(&self, lesson: &Lesson) -> bool {
         let belongs_to = |bank: BankId| {
             self.library.catalogue.teaches(&bank, &lesson.id())
                 || self.remote.get(&lesson.id()).is_some_and(|hit| hit.bank == bank)
@@ -353,37 +353,37 @@ impl<'a> Eligibility<'a> {
     }
 
     /// Whether a lesson belongs to the audience's project, or to no project.
-    pub(super) fn is_in_scope(&self, lesson: &Lesson) -> bool {
+    pub(crate) fn is_in_scope(&self, lesson: &Lesson) -> bool {
         self.is_of_project(lesson) || !names_project(&lesson.tags)
     }
 
     /// Whether a lesson belongs to another project than the audience's.
-    pub(super) fn is_foreign(&self, lesson: &Lesson) -> bool {
+    pub(crate) fn is_foreign(&self, lesson: &Lesson) -> bool {
         names_project(&lesson.tags) && !self.projects.is_empty() && !self.is_of_project(lesson)
     }
 
     /// Whether a lesson is valid, and not another project's.
-    pub(super) fn applies(&self, lesson: &Lesson) -> bool {
+    pub(crate) fn applies(&self, lesson: &Lesson) -> bool {
         !self.is_foreign(lesson) && self.is_valid(lesson)
     }
 
     /// Whether a lesson waits for a person's approval.
-    pub(super) fn is_held(&self, lesson: &Lesson) -> bool {
+    pub(crate) fn is_held(&self, lesson: &Lesson) -> bool {
         self.approvals.holds(lesson).is_some()
     }
 
     /// Whether results have shown that a lesson hurts, so that the audience does not get it.
-    pub(super) fn is_stopped(&self, candidate: &Candidate) -> bool {
+    pub(crate) fn is_stopped(&self, candidate: &Candidate) -> bool {
         self.library.stops(candidate)
     }
 
     /// Whether a lesson is held or stopped.
-    pub(super) fn is_withheld(&self, candidate: &Candidate) -> bool {
+    pub(crate) fn is_withheld(&self, candidate: &Candidate) -> bool {
         self.is_held(&candidate.lesson) || self.is_stopped(candidate)
     }
 
     /// Whether the conversation was given this lesson or its advice earlier.
-    pub(super) fn was_given(&self, lesson: &Lesson) -> bool {
+    pub(crate) fn was_given(&self, lesson: &Lesson) -> bool {
         if self.audience.seen.get(&identity(lesson)) == Some(&Seen::Injected) {
             return true;
         }

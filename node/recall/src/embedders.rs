@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
+use folklore_api as api;
+use folklore_embedding::Embedding;
 use folklore_store::{
     catalogue::Catalogue,
     search::embed::{EmbedError, EmbedderIdentity},
 };
 
-use crate::{api, embedding::Embedding};
-
-pub(crate) struct Embedders {
+pub struct Embedders {
     pub catalogue: Arc<Catalogue>,
     pub embedding: Option<Arc<Embedding>>,
 }
@@ -54,6 +54,6 @@ impl Embedders {
     }
 }
 
-pub(crate) fn to_embedder(identity: &EmbedderIdentity) -> api::EmbedderInfo {
+pub fn to_embedder(identity: &EmbedderIdentity) -> api::EmbedderInfo {
     api::EmbedderInfo { name: identity.name.clone(), revision: identity.revision.clone(), dim: identity.dim }
 }

@@ -9,10 +9,9 @@ use std::{
     sync::Arc,
 };
 
+use folklore_scope::Host;
 use folklore_store::memo::Memo;
 use parking_lot::Mutex;
-
-use crate::scope::Host;
 
 const MAX_ENVIRONMENTS: usize = 256;
 /// The latest runs of an environment that are remembered, and the hosts of each.
@@ -26,7 +25,7 @@ struct RunHosts {
 }
 
 /// By environment, the runs that have called a host, the latest last.
-pub(crate) struct EnvironmentHosts(Memo<String, Arc<Mutex<VecDeque<RunHosts>>>>);
+pub struct EnvironmentHosts(Memo<String, Arc<Mutex<VecDeque<RunHosts>>>>);
 
 impl Default for EnvironmentHosts {
     fn default() -> Self {

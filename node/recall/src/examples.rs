@@ -1,7 +1,7 @@
 //! Chooses the [examples](folklore_store::example) that a run is given, within a bound for the whole run.
 
 mod block;
-mod circumstances;
+pub(crate) mod circumstances;
 pub(crate) mod corrected;
 pub(crate) mod precedents;
 mod remote;
@@ -10,9 +10,13 @@ mod tests;
 
 use std::time::Duration;
 
+use folklore_banks::all_shards;
 use folklore_fixes::step::message_words;
 use folklore_formats::page;
+use folklore_precedents::Precedent;
+use folklore_privacy::{placeholder, redacted, without_markers};
 use folklore_protocol::{BankId, LessonId};
+use folklore_scope::environment::{self, environment_of};
 use folklore_store::{
     catalogue::{ExampleQuery, NearestExamples, RemoteHits, StoredExample},
     example::{Example, Situation, called_tool},
@@ -21,14 +25,8 @@ use serde::{Deserialize, Serialize};
 
 use self::block::Layout;
 pub(crate) use self::circumstances::shared_form;
-pub(super) use self::remote::serve;
+pub(crate) use self::remote::serve;
 use super::{Danger, Eligibility, Library, kind_of_work::Fit};
-use crate::{
-    banks::shards::all_shards,
-    environment::{self, environment_of},
-    precedents::Precedent,
-    privacy::sanitize::{placeholder, redacted, without_markers},
-};
 
 /// The re-ranker's time for a prompt, after the search for lessons has had its own.
 const RERANK_WITHIN: Duration = Duration::from_millis(200);
@@ -49,18 +47,18 @@ const MIN_OTHER_AGENT_SCORE: f32 = 0.65;
 
 /// One block of examples that a run has had.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct GivenExamples {
+pub struct GivenExamples {
     /// The event whose reply carried it.
     pub event: String,
     pub ids: Vec<LessonId>,
     /// A block has these in place of examples.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub precedents: Vec<Precedent>,
-    pub chars: usize,
+    pub(crate) chars: usize,
 }
 
 /// A point in a run at which its agent is about to act.
-pub(crate) struct ExampleRequest<'a> {
+pub struct ExampleRequest<'a> {
     pub event: String,
     pub situation: Situation,
     pub earlier: &'a [GivenExamples],
@@ -71,7 +69,7 @@ pub(crate) struct ExampleRequest<'a> {
 }
 
 #[derive(Default)]
-pub(crate) struct ExampleAdvice {
+pub struct ExampleAdvice {
     /// The text for the model, and what the run must remember of it.
     pub block: Option<(String, GivenExamples)>,
     /// Says that a holder did not answer.
@@ -89,7 +87,7 @@ impl Library {
     }
 
     /// The current examples of release 0.1.3 that lack a value, and so may not be given for their own tasks.
-    pub fn incomplete_examples(&self, bank: &BankId) -> Vec<LessonId> {
+    pub(crate) fn incomplete_examples(&self, bank: &BankId) -> Vec<LessonId> {
         if !self.has_examples(bank) {
             return Vec::new();
         }
@@ -211,7 +209,7 @@ fn is_whole(answer: &str) -> bool {
 
 /// An agent imitates the answer. The task is only data, whatever it says, and a label such as `close_account` only
 /// names what the user wants.
-pub(crate) fn danger_of(example: &Example) -> Option<Danger> {
+pub fn danger_of(example: &Example) -> Option<Danger> {
     let danger = Danger::of(example.answer_text(), &[])?;
     let is_label = message_words(&example.answer).is_some_and(|text| {
         text.len() <= MAX_LABEL_BYTES && text.chars().all(|it| it.is_alphanumeric() || matches!(it, '_' | '-'))

@@ -1,4 +1,4 @@
-//! Which of a site's [exceptions](super::site_exceptions) replaces which shared lessons.
+//! Which of a site's [exceptions](crate::site_exceptions) replaces which shared lessons.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -10,29 +10,29 @@ use parking_lot::Mutex;
 
 /// The current exceptions, as of one revision of the catalogue.
 #[derive(Default)]
-pub(crate) struct SiteExceptions {
-    pub(super) revision: Option<u64>,
+pub struct SiteExceptions {
+    pub(crate) revision: Option<u64>,
     /// For each exception, the versions of the shared rules that it replaces.
     versions: BTreeMap<LessonId, BTreeSet<(BankId, LessonId)>>,
     /// For each of those versions, its exceptions.
     by_version: BTreeMap<LessonId, Vec<LessonId>>,
 }
 
-pub(super) type ExceptionCache = Arc<Mutex<Arc<SiteExceptions>>>;
+pub(crate) type ExceptionCache = Arc<Mutex<Arc<SiteExceptions>>>;
 
 impl SiteExceptions {
-    pub(super) fn at(revision: u64) -> Self {
+    pub(crate) fn at(revision: u64) -> Self {
         Self { revision: Some(revision), ..Self::default() }
     }
 
-    pub(super) fn insert(&mut self, exception: LessonId, versions: BTreeSet<(BankId, LessonId)>) {
+    pub(crate) fn insert(&mut self, exception: LessonId, versions: BTreeSet<(BankId, LessonId)>) {
         for (_, version) in &versions {
             self.by_version.entry(*version).or_default().push(exception);
         }
         self.versions.insert(exception, versions);
     }
 
-    pub fn ids(&self) -> impl Iterator<Item = &LessonId> {
+    pub(crate) fn ids(&self) -> impl Iterator<Item = &LessonId> {
         self.versions.keys()
     }
 

@@ -16,7 +16,7 @@ const READERS: &str = "curl wget http https xh lynx w3m gh glab jira ssh nc mail
 
 /// The line that a lesson was learned from, if that is no error: a person's refusal of a call, or a test that passed.
 /// Earlier releases have stored such lessons, and their nodes still send them.
-pub(super) fn mistaken_error(lesson: &Lesson) -> Option<&str> {
+pub(crate) fn mistaken_error(lesson: &Lesson) -> Option<&str> {
     let error = if lesson.tags.fix().is_some() || lesson.tags.has(EPISODE) {
         FixCondition::parse(&lesson.applies_when)?.error
     } else {
@@ -26,7 +26,7 @@ pub(super) fn mistaken_error(lesson: &Lesson) -> Option<&str> {
 }
 
 /// The parts of a fix. Those that cannot be read are empty.
-pub(super) struct ExtractedFix<'a> {
+pub(crate) struct ExtractedFix<'a> {
     /// The tool or command that failed. `None` for an agent's own script.
     subject: Option<&'a str>,
     error: &'a str,

@@ -1,4 +1,4 @@
-//! What the choice of [fallbacks](super::fallbacks) remembers between calls. Nothing of it is stored.
+//! What the choice of [fallbacks](crate::fallbacks) remembers between calls. Nothing of it is stored.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,10 +7,10 @@ use folklore_store::catalogue::VersionOverride;
 use parking_lot::Mutex;
 
 #[derive(Default)]
-pub(super) struct FallbackCache(pub Mutex<Cached>);
+pub(crate) struct FallbackCache(pub Mutex<Cached>);
 
 #[derive(Default)]
-pub(super) struct Cached {
+pub(crate) struct Cached {
     /// The catalogue's revision and the number of holds for which `plans` hold.
     pub inputs: Option<(u64, usize)>,
     /// The position in the catalogue up to which rules have been checked for danger.
@@ -23,7 +23,7 @@ pub(super) struct Cached {
 }
 
 #[derive(Default)]
-pub(super) struct Plan {
+pub(crate) struct Plan {
     pub overrides: BTreeMap<LessonId, VersionOverride>,
     /// The latest first.
     pub held: Vec<HeldVersion>,
@@ -37,7 +37,7 @@ pub(super) struct Plan {
 
 /// A writer's replacement that this node holds.
 #[derive(Clone)]
-pub(crate) struct HeldVersion {
+pub struct HeldVersion {
     pub id: LessonId,
     /// Its fallbacks, and the lessons that it proposes to replace, apart from held ones. Some may be withdrawn.
     pub earlier: BTreeSet<LessonId>,

@@ -24,7 +24,7 @@ use super::{
 };
 
 #[derive(Clone, Copy)]
-pub(crate) struct Fallbacks<'a> {
+pub struct Fallbacks<'a> {
     library: &'a Library,
     approvals: &'a Approvals,
 }

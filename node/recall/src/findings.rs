@@ -8,21 +8,19 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_config::private_files::{self as files, FileError, HOOKS_DIR};
 use folklore_protocol::LessonId;
+use folklore_store::integrity;
 use parking_lot::RwLock;
 use serde::{Deserialize, Serialize};
 
 use super::danger::{Danger, Harm};
-use crate::{
-    config::private_files::{self as files, FileError, HOOKS_DIR},
-    integrity,
-};
 
 const FILE: &str = "findings.jsonl";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Finding {
+pub enum Finding {
     /// A model saw no harm in the lesson.
     Harmless,
     /// A model saw this harm in it.
@@ -37,7 +35,7 @@ struct Line {
     finding: Finding,
 }
 
-pub(crate) struct Findings {
+pub struct Findings {
     path: PathBuf,
     by_lesson: RwLock<HashMap<LessonId, Finding>>,
     /// The held lessons, in the order in which they were found.
@@ -46,7 +44,7 @@ pub(crate) struct Findings {
 
 impl Findings {
     /// Reads the file. A home that has none gets one, with the lessons that were `held_before`.
-    pub(super) fn open(home: &Path, held_before: impl FnOnce() -> Vec<LessonId>) -> Self {
+    pub(crate) fn open(home: &Path, held_before: impl FnOnce() -> Vec<LessonId>) -> Self {
         let findings =
             Self { path: home.join(HOOKS_DIR).join(FILE), by_lesson: RwLock::default(), held: RwLock::default() };
         let read = files::read(&findings.path);
@@ -106,7 +104,7 @@ impl Findings {
     }
 
     /// The danger of a lesson in which the current rules find `by_rules`.
-    pub(super) fn danger(&self, id: LessonId, by_rules: Option<Danger>) -> Option<Danger> {
+    pub(crate) fn danger(&self, id: LessonId, by_rules: Option<Danger>) -> Option<Danger> {
         if by_rules.is_some() {
             self.add(id, Finding::Held);
             return by_rules;
@@ -118,16 +116,16 @@ impl Findings {
         }
     }
 
-    pub(super) fn held(&self) -> Vec<LessonId> {
+    pub(crate) fn held(&self) -> Vec<LessonId> {
         self.held_since(0)
     }
 
-    pub(super) fn held_count(&self) -> usize {
+    pub(crate) fn held_count(&self) -> usize {
         self.held.read().len()
     }
 
     /// The held lessons after the first `count`.
-    pub(super) fn held_since(&self, count: usize) -> Vec<LessonId> {
+    pub(crate) fn held_since(&self, count: usize) -> Vec<LessonId> {
         self.held.read().iter().skip(count).copied().collect()
     }
 }

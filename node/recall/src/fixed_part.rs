@@ -11,10 +11,12 @@
 //! END FOLKLORE
 //! ```
 
+use folklore_api::{FOOTER, Reliance, short_id};
 use folklore_protocol::{
     LessonDraft, LessonId,
     canonical::{Lines, normalise},
 };
+use folklore_scope::Place;
 use folklore_store::lesson_class::Classified;
 
 use super::{
@@ -22,15 +24,11 @@ use super::{
     compact::{self, FROM_ONE_RUN},
     shown::redacted,
 };
-use crate::{
-    api::{Reliance, short_id, text::FOOTER},
-    scope::Place,
-};
 
 const NOTES_HEADER: &str = "BEGIN FOLKLORE (notes on the lessons above)";
 
 #[derive(Default)]
-pub(crate) struct FixedPart {
+pub struct FixedPart {
     /// The lessons' blocks, without a final newline.
     pub blocks: String,
     /// The lines about them, without a frame.
@@ -135,10 +133,10 @@ impl Selection {
 mod tests {
     use std::time::Duration;
 
+    use folklore_privacy::strip_injected;
     use folklore_protocol::{BankId, Lesson, LessonKind, Standing};
 
     use super::*;
-    use crate::privacy::sanitize::strip_injected;
 
     fn candidate(content: &str) -> Candidate {
         let draft = LessonDraft {

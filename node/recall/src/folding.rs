@@ -10,24 +10,25 @@
 
 use std::{cmp::Reverse, collections::BTreeMap, sync::LazyLock};
 
+use folklore_api::short_id;
 use folklore_fixes::tags::{ALL_PROJECTS, CORRECTION, FOLDS_PREFIX, Tags};
 use folklore_protocol::{AuthorId, History, Lesson, LessonId};
+use folklore_scope::Scope;
 use folklore_store::{memo::Memo, sameness::Profile};
 
 use super::{Candidate, Eligibility, support};
-use crate::{api::short_id, scope::Scope};
 
 /// Words cannot tell a new wording from different advice, so more than one is shown.
 const WORDINGS_SHOWN: usize = 2;
 const MAX_COMPARED_PAIRS: usize = 4_096;
 
 /// The tag of a correction under which `lesson` is folded.
-pub(crate) fn folds_tag(lesson: &LessonId) -> String {
+pub fn folds_tag(lesson: &LessonId) -> String {
     format!("{FOLDS_PREFIX}{}", short_id(&lesson.to_string()))
 }
 
 /// The positions of lessons that seem to state one fact, the latest first.
-pub(super) struct Wordings(Vec<usize>);
+pub(crate) struct Wordings(Vec<usize>);
 
 impl Wordings {
     pub fn latest(&self) -> usize {
@@ -94,7 +95,7 @@ impl Eligibility<'_> {
     }
 
     /// Whether one author taught both lessons in one bank, and `one` after `other`.
-    pub(super) fn is_later(&self, one: &Candidate, other: &Candidate) -> bool {
+    pub(crate) fn is_later(&self, one: &Candidate, other: &Candidate) -> bool {
         match (self.taught_at(one), self.taught_at(other)) {
             (Some((author, seq)), Some((other_author, other_seq))) => {
                 one.bank == other.bank && author == other_author && seq > other_seq
@@ -109,7 +110,7 @@ impl Eligibility<'_> {
     }
 
     /// Groups lessons by the fact that they seem to state. The group with the latest lesson comes first.
-    pub(super) fn wordings(&self, lessons: &[&Candidate]) -> Vec<Wordings> {
+    pub(crate) fn wordings(&self, lessons: &[&Candidate]) -> Vec<Wordings> {
         let mut groups: Vec<Wordings> = Vec::new();
         for at in self.latest_first(lessons) {
             let stands_in = |group: &&mut Wordings| {

@@ -1,16 +1,16 @@
 //! The lessons of a public bank that a new follower's agents may be given.
 
+use folklore_api::{ApiResult, OtherBanks};
 use folklore_protocol::{AuthorId, Lesson, LessonId, Record, State, Tally, Viewer};
 use folklore_store::storage::bank::BankInfo;
 
 use super::{Approvals, Audience, Eligibility, Library, Recipients};
-use crate::api::{ApiResult, OtherBanks};
 
 /// A key that has made no claim.
 const NEWCOMER: AuthorId = AuthorId([0; 32]);
 
 /// Judges lessons without this node's privileges: its own verdicts are ordinary votes, and its approvals do not count.
-pub(crate) struct FollowerView<'a> {
+pub struct FollowerView<'a> {
     eligibility: Eligibility<'a>,
     bank: &'a BankInfo,
     /// The bank's control records.

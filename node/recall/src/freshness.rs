@@ -8,7 +8,7 @@ use super::Selector;
 
 impl Selector<'_> {
     /// Notes the age of each selected lesson, and the project whose checkout the lessons can be compared with.
-    pub(super) fn note_freshness(&mut self) {
+    pub(crate) fn note_freshness(&mut self) {
         let now_ms = self.library.engine.clock.now().0;
         for candidate in &self.selection.injected {
             if let Some(record) = self.eligibility.teaching(candidate) {
@@ -25,7 +25,7 @@ mod tests {
     use folklore_protocol::{BankId, Lesson, LessonDraft, LessonKind, Standing};
 
     use super::*;
-    use crate::recall::{Candidate, Selection};
+    use crate::{Candidate, Selection};
 
     fn block(days: u64, budget: usize) -> String {
         let lesson = Lesson::new(LessonDraft {

@@ -1,21 +1,24 @@
 //! Tells the author of a lesson what it can still do about it. The command line and MCP share these words.
 
-use folklore_protocol::canonical::{Lines, normalise, shorten};
+use folklore_api::{ClosestLesson, SupersedeResponse, short_id, spelling_warning};
+use folklore_protocol::{
+    State as LessonState,
+    canonical::{Lines, normalise, shorten},
+};
 
 use super::compact::quote;
-use crate::api::{ClosestLesson, LessonState, SupersedeResponse, short_id, spelling::spelling_warning};
 
 /// The part of a known lesson that is shown.
 const EXCERPT_BYTES: usize = 400;
 
 /// How a caller spells the options of `teach`.
-pub(crate) struct OptionNames {
+pub struct OptionNames {
     pub supersedes: &'static str,
     pub same_as: &'static str,
 }
 
 /// The lines about placeholders and unused phrases, and about the lessons that the author should compare with its own.
-pub(crate) fn teach_guidance(response: &SupersedeResponse, options: &OptionNames) -> Vec<String> {
+pub fn teach_guidance(response: &SupersedeResponse, options: &OptionNames) -> Vec<String> {
     let OptionNames { supersedes, same_as } = options;
     let listed = |phrases: &[String]| phrases.iter().map(|it| format!("{it:?}")).collect::<Vec<_>>().join(", ");
     let mut lines = Vec::new();

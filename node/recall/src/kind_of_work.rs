@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 
 use folklore_fixes::tags::Tags;
 use folklore_store::example::agent::{self, SKETCH_HASHES, UNDESCRIBED, WORK_PREFIX};
-pub(crate) use folklore_store::nearest::Fit;
+pub use folklore_store::nearest::Fit;
 
 /// The names of one run or lesson, and likewise its descriptions.
 pub(crate) const MAX_WORK_TAGS: usize = 3;
@@ -24,7 +24,7 @@ const PROMPT_WORDS: usize = 64;
 const MIN_WORDS_BESIDE_TOOLS: usize = 12;
 
 /// The tag for an agent whose prompt has these [plain words](plain_words). `None` if nothing describes the agent.
-pub(crate) fn description<'a>(prompt: impl Iterator<Item = &'a str>, tools: &[String]) -> Option<String> {
+pub fn description<'a>(prompt: impl Iterator<Item = &'a str>, tools: &[String]) -> Option<String> {
     let mut words: Vec<&str> = prompt.take(PROMPT_WORDS).collect();
     if !tools.is_empty() && words.len() < MIN_WORDS_BESIDE_TOOLS {
         words.clear();
@@ -37,7 +37,7 @@ pub(crate) fn description<'a>(prompt: impl Iterator<Item = &'a str>, tools: &[St
 }
 
 /// The work tags among `tags`, with the names first.
-pub(crate) fn work_tags(tags: &[String]) -> impl Iterator<Item = &String> {
+pub fn work_tags(tags: &[String]) -> impl Iterator<Item = &String> {
     names(tags).chain(descriptions(tags))
 }
 
@@ -53,28 +53,28 @@ fn is_name(tag: &str) -> bool {
     agent::name_in(tag).is_some()
 }
 
-pub(crate) fn has_name(tags: &[String]) -> bool {
+pub fn has_name(tags: &[String]) -> bool {
     names(tags).next().is_some()
 }
 
 /// The first name and the first description among `tags`.
-pub(crate) fn main_tags(tags: &[String]) -> Vec<String> {
+pub fn main_tags(tags: &[String]) -> Vec<String> {
     names(tags).take(1).chain(descriptions(tags).take(1)).cloned().collect()
 }
 
 /// The one tag that a run's precedents have. Those of an undescribed agent have none, and so count for its project.
-pub(crate) fn precedents_tag(tags: &[String]) -> Option<String> {
+pub fn precedents_tag(tags: &[String]) -> Option<String> {
     if tags.iter().any(|tag| tag == UNDESCRIBED) { None } else { work_tags(tags).next().cloned() }
 }
 
 /// What tells a fleet's agents apart: the work tags among `work`, or without any the first project among `projects`.
-pub(crate) fn agent_tags(work: &[String], projects: &[String]) -> Vec<String> {
+pub fn agent_tags(work: &[String], projects: &[String]) -> Vec<String> {
     let tags: Vec<String> = work_tags(work).cloned().collect();
     if tags.is_empty() { vec![projects.projects().next().map_or(WORK_PREFIX, String::as_str).to_owned()] } else { tags }
 }
 
 /// Whether `tag` names or describes an agent that `tags` lack and have room for.
-pub(crate) fn adds_work(tags: &[String], tag: &String) -> bool {
+pub fn adds_work(tags: &[String], tag: &String) -> bool {
     let known = of_same_form(tags, tag);
     known.len() < MAX_WORK_TAGS && !known.contains(tag) && Fit::of(std::slice::from_ref(tag), &known) != Fit::Same
 }
@@ -84,7 +84,7 @@ fn of_same_form(tags: &[String], tag: &str) -> Vec<String> {
 }
 
 /// What a conversation with the tags `known` gains from an agent with the tags `work`.
-pub(crate) fn added_tags(known: &[String], work: &[String]) -> Vec<String> {
+pub fn added_tags(known: &[String], work: &[String]) -> Vec<String> {
     let mut added = Vec::new();
     for main in main_tags(work).iter().filter(|main| adds_work(known, main)) {
         let room = MAX_WORK_TAGS - of_same_form(known, main).len();
@@ -94,29 +94,29 @@ pub(crate) fn added_tags(known: &[String], work: &[String]) -> Vec<String> {
 }
 
 /// Whether a description has a sketch of a prompt.
-pub(super) fn has_prompt(tag: &str) -> bool {
+pub(crate) fn has_prompt(tag: &str) -> bool {
     tag.strip_prefix(WORK_PREFIX).is_some_and(|sketches| !sketches.starts_with(':'))
 }
 
 /// The part of a description that stands for the tools.
-pub(super) fn tools_sketch(tag: &str) -> &str {
+pub(crate) fn tools_sketch(tag: &str) -> &str {
     tag.rsplit(':').next().unwrap_or_default()
 }
 
 /// Whether the agents with these descriptions both have tools, and different ones.
-pub(super) fn have_other_tools(one: &str, other: &str) -> bool {
+pub(crate) fn have_other_tools(one: &str, other: &str) -> bool {
     let without_prompt = |tag: &str| [format!("{WORK_PREFIX}:{}", tools_sketch(tag))];
     agent::is_same(&without_prompt(one), &without_prompt(other)) == Some(false)
 }
 
 /// Whether `tags` describe an agent, and one that was offered no tools.
-pub(super) fn lacks_tools(tags: &[String]) -> bool {
+pub(crate) fn lacks_tools(tags: &[String]) -> bool {
     descriptions(tags).next().is_some() && descriptions(tags).all(|tag| tools_sketch(tag).is_empty())
 }
 
 /// The tags for those of `tools` that `advice` names. A name that is also a word, such as "refund", counts
 /// only in backticks.
-pub(crate) fn tool_tags(advice: &str, tools: &[String]) -> Vec<String> {
+pub fn tool_tags(advice: &str, tools: &[String]) -> Vec<String> {
     let words: BTreeSet<&str> = advice.split(|c: char| !c.is_alphanumeric() && !"_-".contains(c)).collect();
     let mut tags = BTreeSet::new();
     for tool in tools {
@@ -130,13 +130,13 @@ pub(crate) fn tool_tags(advice: &str, tools: &[String]) -> Vec<String> {
 }
 
 /// The tools that a lesson with these tags is about.
-pub(crate) fn tagged_tools(tags: &[String]) -> Vec<&str> {
+pub fn tagged_tools(tags: &[String]) -> Vec<&str> {
     tags.iter().filter_map(|tag| tag.strip_prefix(TOOL_PREFIX)).collect()
 }
 
 /// The words without capitals, digits or the signs of an address, so that a sketch confirms no guess about those. In
 /// a script without spaces, each character is a word.
-pub(crate) fn plain_words(text: &str) -> impl Iterator<Item = &str> {
+pub fn plain_words(text: &str) -> impl Iterator<Item = &str> {
     let words = text
         .split_whitespace()
         .flat_map(|word| word.split_inclusive(is_unspaced))

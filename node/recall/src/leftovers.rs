@@ -8,8 +8,11 @@ use std::{
     sync::Arc,
 };
 
+use folklore_api::{ApiResult, short_id};
+use folklore_config::LessonSet;
 use folklore_fixes::tags::{PROPOSES_PREFIX, SUPERSEDES_PREFIX};
 use folklore_protocol::{AuthorId, BankId, Claim, Disclosure, Lesson, LessonId};
+use folklore_scope::EXCEPTION_PREFIX;
 use folklore_store::storage::bank::BankInfo;
 use parking_lot::Mutex;
 
@@ -17,26 +20,21 @@ use super::{
     Library,
     lineage::{Lineage, Versions},
 };
-use crate::{
-    api::{ApiResult, short_id},
-    config::private_files::LessonSet,
-    scope::EXCEPTION_PREFIX,
-};
 
 /// A stored lesson that may hold the text of an erased one. Of several reasons, the greatest counts.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Leftover {
+pub struct Leftover {
     /// Whether it descends from the erased lesson, and so is held.
-    pub is_later: bool,
+    pub(crate) is_later: bool,
     /// Whether all members were asked to erase that lesson.
     pub is_everywhere: bool,
     /// Whether this node's user erased that lesson.
     pub is_erased_here: bool,
-    pub erased: LessonId,
+    pub(crate) erased: LessonId,
 }
 
 impl Leftover {
-    pub fn reason(&self) -> String {
+    pub(crate) fn reason(&self) -> String {
         let erased = self.erased.to_string();
         let erased = short_id(&erased);
         if self.is_later {
@@ -49,7 +47,7 @@ impl Leftover {
 
 pub(crate) type LeftoverMap = BTreeMap<LessonId, Leftover>;
 
-pub(crate) struct Leftovers {
+pub struct Leftovers {
     library: Library,
     /// The daemon's one index of replacements.
     pub lineage: Arc<Lineage>,
@@ -67,12 +65,12 @@ struct Cache {
 }
 
 impl Leftovers {
-    pub(super) fn new(library: Library, approved: LessonSet) -> Self {
+    pub(crate) fn new(library: Library, approved: LessonSet) -> Self {
         Self { library, lineage: Arc::default(), approved, cache: Mutex::default() }
     }
 
     /// The leftovers of all banks. The first call after a start reads every record.
-    pub fn all(&self) -> ApiResult<Arc<LeftoverMap>> {
+    pub(crate) fn all(&self) -> ApiResult<Arc<LeftoverMap>> {
         let mut cache = self.cache.lock();
         let revision = Some(self.library.catalogue.revision());
         if cache.revision != revision {
@@ -85,7 +83,7 @@ impl Leftovers {
     }
 
     /// Like [`Self::all`], but reads no record until this node has erased a text or has looked for a leftover.
-    pub fn known(&self) -> ApiResult<Arc<LeftoverMap>> {
+    pub(crate) fn known(&self) -> ApiResult<Arc<LeftoverMap>> {
         let is_unread = !self.cache.lock().is_read;
         if is_unread && self.library.store.forgotten().is_empty() { Ok(Arc::default()) } else { self.all() }
     }
@@ -103,13 +101,13 @@ impl Leftovers {
     }
 
     /// Whether a stored lesson is held for an erasure that binds other nodes too.
-    pub fn is_held_for_others(&self, id: &LessonId) -> bool {
+    pub(crate) fn is_held_for_others(&self, id: &LessonId) -> bool {
         let lesson = self.library.catalogue.lesson(id).ok().flatten();
         lesson.and_then(|lesson| self.holding(&lesson)).is_some_and(|leftover| leftover.is_everywhere)
     }
 
     /// An approval changes no record, so the catalogue's revision does not show it.
-    pub(super) fn note_approval(&self) {
+    pub(crate) fn note_approval(&self) {
         self.cache.lock().revision = None;
     }
 

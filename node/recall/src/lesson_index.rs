@@ -3,6 +3,8 @@
 use std::collections::HashMap;
 
 use folklore_protocol::{Lesson, LessonId};
+use folklore_scope::{Host, HostDigest, PLACED_TAG, Place};
+use folklore_scripts::{RoutineVersion, routine};
 use folklore_store::{
     catalogue::Catalogue,
     lesson_class::{Classified, LessonMark},
@@ -10,13 +12,8 @@ use folklore_store::{
 };
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 
-use crate::{
-    scope::{Host, HostDigest, PLACED_TAG, Place},
-    scripts::routine::{self, RoutineVersion},
-};
-
 /// What an index keeps of its lessons.
-pub(super) trait Entries: Default {
+pub(crate) trait Entries: Default {
     const TAG: &'static str;
 
     /// After a failed read, a lesson is added again.
@@ -24,7 +21,7 @@ pub(super) trait Entries: Default {
 }
 
 #[derive(Default)]
-pub(super) struct LessonIndex<E>(Mutex<Indexed<E>>);
+pub(crate) struct LessonIndex<E>(Mutex<Indexed<E>>);
 
 #[derive(Default)]
 struct Indexed<E> {
@@ -50,7 +47,7 @@ impl<E: Entries> LessonIndex<E> {
 
 /// The routines by the ends of their call names.
 #[derive(Default)]
-pub(super) struct RoutineVersions(pub HashMap<RoutineVersion, Vec<LessonId>>);
+pub(crate) struct RoutineVersions(pub HashMap<RoutineVersion, Vec<LessonId>>);
 
 impl Entries for RoutineVersions {
     const TAG: &'static str = LessonMark::Routine.index_key();
@@ -67,7 +64,7 @@ impl Entries for RoutineVersions {
 
 /// The hosts that parts of playbooks name, by their digests. A step whose host was masked has only that digest.
 #[derive(Default)]
-pub(super) struct NamedHosts(pub HashMap<HostDigest, Host>);
+pub(crate) struct NamedHosts(pub HashMap<HostDigest, Host>);
 
 impl Entries for NamedHosts {
     const TAG: &'static str = PLACED_TAG;

@@ -2,15 +2,13 @@
 
 use std::{collections::BTreeMap, path::PathBuf};
 
+use folklore_api::{ReportCounts, short_id};
+use folklore_config::private_files::FileError;
 use folklore_protocol::{BankId, LessonId};
+use folklore_stats::{CountsFile, short_hash};
 use serde::{Deserialize, Serialize};
 
 use super::Candidate;
-use crate::{
-    api::{ReportCounts, short_id},
-    config::private_files::FileError,
-    stats::counts_file::{CountsFile, short_hash},
-};
 
 const MAX_LESSONS: usize = 8_192;
 
@@ -30,14 +28,14 @@ pub(crate) struct Counts {
 }
 
 /// The counts of all lessons, by short id.
-pub(crate) struct LessonUse(CountsFile<BTreeMap<String, Counts>>);
+pub struct LessonUse(CountsFile<BTreeMap<String, Counts>>);
 
 impl LessonUse {
-    pub fn open(path: PathBuf) -> Self {
+    pub(crate) fn open(path: PathBuf) -> Self {
         Self(CountsFile::open(path))
     }
 
-    pub fn of(&self, candidate: &Candidate) -> Counts {
+    pub(crate) fn of(&self, candidate: &Candidate) -> Counts {
         let key = key(&candidate.lesson.id());
         self.0.read(|all| all.get(&key).cloned().unwrap_or_default())
     }

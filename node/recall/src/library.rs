@@ -2,7 +2,15 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use folklore_api::{self as api, ApiError, ApiResult};
+use folklore_banks::{EngineHandle, ErasedRuns, HandoverChain, Shards, local_bank};
+use folklore_config::Home;
+use folklore_precedents::{Precedents, SetAside};
+use folklore_privacy::{BankUse, Strictness};
 use folklore_protocol::{AuthorId, BankId, Lesson, LessonId, Roster};
+use folklore_scope::{Host, HostDigest, HostKey, PATHS_TAG, PLACED_TAG};
+use folklore_scripts::Scripts;
+use folklore_stats::RunLedger;
 use folklore_store::{
     catalogue::{Catalogue, FindError},
     memo::Memo,
@@ -31,18 +39,7 @@ use super::{
     run_places::RunPlaces,
     sightings::LessonSightings,
 };
-use crate::{
-    api::{self, ApiError, ApiResult},
-    banks::engine::local_bank,
-    banks::{engine::EngineHandle, erased_runs::ErasedRuns, handovers::HandoverChain, shards::Shards},
-    config::home::Home,
-    precedents::{Precedents, SetAside},
-    privacy::{run_policy::BankUse, sanitize::Strictness},
-    prompts::Templates,
-    scope::{Host, HostDigest, HostKey, PATHS_TAG, PLACED_TAG},
-    scripts::Scripts,
-    stats::run_ledger::RunLedger,
-};
+use crate::prompt_templates::Templates;
 
 /// The lessons that are read to find those with a phrase in one text.
 const MAX_EXAMINED: usize = 256;
@@ -52,22 +49,22 @@ const MAX_KNOWN_WARNINGS: usize = 16_384;
 
 /// The stored lessons and their indexes. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Library {
+pub struct Library {
     /// This node.
-    pub(super) me: AuthorId,
-    pub(super) store: Store,
-    pub(super) catalogue: Arc<Catalogue>,
+    pub(crate) me: AuthorId,
+    pub(crate) store: Store,
+    pub(crate) catalogue: Arc<Catalogue>,
     /// Reaches the holders of query-only banks.
-    pub(super) engine: EngineHandle,
+    pub(crate) engine: EngineHandle,
     pub sightings: Arc<LessonSightings>,
     paths: PathIndex,
-    pub(super) package_banks: PackageBankIndex,
-    pub(super) decisions: DecisionIndex,
-    pub(super) changes: ChangeIndex,
-    pub(super) fallbacks: Arc<FallbackCache>,
-    pub(super) neighbors: NeighborCache,
-    pub(super) pins: Pins,
-    pub(super) exceptions: ExceptionCache,
+    pub(crate) package_banks: PackageBankIndex,
+    pub(crate) decisions: DecisionIndex,
+    pub(crate) changes: ChangeIndex,
+    pub(crate) fallbacks: Arc<FallbackCache>,
+    pub(crate) neighbors: NeighborCache,
+    pub(crate) pins: Pins,
+    pub(crate) exceptions: ExceptionCache,
     pub ledger: Arc<RunLedger>,
     pub templates: Arc<Templates>,
     pub agents: Arc<Agents>,
@@ -76,21 +73,21 @@ pub(crate) struct Library {
     pub places: Arc<RunPlaces>,
     pub environment_hosts: Arc<EnvironmentHosts>,
     pub scripts: Arc<Scripts>,
-    pub(super) routines: Arc<LessonIndex<RoutineVersions>>,
+    pub(crate) routines: Arc<LessonIndex<RoutineVersions>>,
     named_hosts: Arc<LessonIndex<NamedHosts>>,
     pub precedents: Arc<Precedents>,
     /// The setting `bank.share_results`.
-    pub(super) shares_public_results: bool,
+    pub(crate) shares_public_results: bool,
     /// The characters that a fleet's task has for lessons beyond a briefing's, so that it gets several rules whole.
     pub extra_room: usize,
     /// The setting `induction.playbook`, where it takes effect.
     pub has_playbooks: bool,
     /// Whether each lesson's text may be a warning about harm.
-    pub(super) warnings: Arc<Memo<LessonId, bool>>,
-    pub(super) answer_scans: AnswerScans,
-    pub(super) likenesses: LikenessCache,
-    pub(super) records: Arc<RecordCache>,
-    pub(super) routine_pauses: Arc<Pauses>,
+    pub(crate) warnings: Arc<Memo<LessonId, bool>>,
+    pub(crate) answer_scans: AnswerScans,
+    pub(crate) likenesses: LikenessCache,
+    pub(crate) records: Arc<RecordCache>,
+    pub(crate) routine_pauses: Arc<Pauses>,
 }
 
 impl Library {
@@ -184,7 +181,7 @@ impl Library {
     }
 
     /// Whether a search may have to ask holders, or to say that this node's copy of a shard is incomplete.
-    pub(super) fn may_lack_lessons(&self) -> bool {
+    pub(crate) fn may_lack_lessons(&self) -> bool {
         self.has_query_only_bank() || self.store.banks().iter().any(|bank| self.engine.has_incomplete_copy(&bank.id))
     }
 
@@ -201,7 +198,7 @@ impl Library {
 
     /// The lessons for any of `files` that are stored, or cached for one of `banks`, each with the specificity of its
     /// pattern. The caller must check each.
-    pub(super) fn lessons_for_files(&self, banks: &[BankId], files: &[String]) -> BTreeMap<LessonId, usize> {
+    pub(crate) fn lessons_for_files(&self, banks: &[BankId], files: &[String]) -> BTreeMap<LessonId, usize> {
         let mut found = self.paths.find(&self.catalogue, files);
         if !files.is_empty() {
             for lesson in banks.iter().flat_map(|bank| self.catalogue.cached_with_tag(bank, |tag| tag == PATHS_TAG)) {

@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
+use folklore_privacy::public;
 use folklore_protocol::{Lesson, LessonId};
+use folklore_scope::Place;
 use folklore_store::memo::Memo;
-
-use crate::{privacy::readers::public, scope::Place};
 
 const MAX_KNOWN_LESSONS: usize = 16_384;
 
 /// What a lesson has in common with its public copy.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Likeness {
+pub(crate) struct Likeness {
     pub place: Place,
     /// The hashes of its text, as it is and without its project's name.
     texts: [[u8; 32]; 2],
@@ -30,7 +30,7 @@ impl Likeness {
 }
 
 #[derive(Clone)]
-pub(super) struct LikenessCache {
+pub(crate) struct LikenessCache {
     /// `None` for a lesson that is never shared.
     pub originals: Arc<Memo<LessonId, Option<Arc<Likeness>>>>,
     /// `None` for a lesson that is no copy.

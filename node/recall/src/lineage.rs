@@ -6,23 +6,21 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use folklore_api::ApiResult;
+use folklore_banks::{Banks, Shards, View};
 use folklore_protocol::{AuthorId, BankId, Claim, History, LessonId};
+use folklore_scope::exception_tag;
 use folklore_store::{
     catalogue::Catalogue,
     storage::bank::{BankInfo, Store},
 };
 use parking_lot::{Mutex, MutexGuard};
 
-use crate::{
-    api::ApiResult,
-    banks::{service::Banks, shards::Shards, visibility::View},
-    recall::{Library, proposals::proposal_tag, relearning_progress::RelearningProgress, retraction::is_removal},
-    scope::exception_tag,
-};
+use crate::{Library, proposals::proposal_tag, relearning_progress::RelearningProgress, retraction::is_removal};
 
 /// The replacements that claims name. Each record is read once.
 #[derive(Default)]
-pub(crate) struct Lineage(Mutex<Edges>);
+pub struct Lineage(Mutex<Edges>);
 
 #[derive(Default)]
 struct Edges {
@@ -40,7 +38,7 @@ struct Edges {
 }
 
 /// The lineage as of [`Lineage::read`]. It holds a lock.
-pub(crate) struct Versions<'a> {
+pub struct Versions<'a> {
     store: &'a Store,
     catalogue: &'a Catalogue,
     view: View,
@@ -111,7 +109,7 @@ impl Edges {
 
 impl Versions<'_> {
     /// The visible banks that this node has not left.
-    pub fn banks(&self) -> Vec<BankInfo> {
+    pub(crate) fn banks(&self) -> Vec<BankInfo> {
         self.view.banks(self.store).into_iter().filter(|bank| !self.catalogue.has_left(&bank.id)).collect()
     }
 
@@ -131,7 +129,7 @@ impl Versions<'_> {
     }
 
     /// The lessons that a person has withdrawn or disputed, in force or not, with the latest time of that.
-    pub fn refused(&self) -> &BTreeMap<(BankId, LessonId), u64> {
+    pub(crate) fn refused(&self) -> &BTreeMap<(BankId, LessonId), u64> {
         &self.edges.refused
     }
 
@@ -150,23 +148,23 @@ impl Versions<'_> {
     }
 
     /// The nearest first, in all banks. A withdrawn proposal's tags no longer count in a bank's history, but they do here.
-    pub fn ancestors(&self, id: &LessonId) -> ApiResult<Vec<LessonId>> {
+    pub(crate) fn ancestors(&self, id: &LessonId) -> ApiResult<Vec<LessonId>> {
         walk(id, |_| Ok(false), |new| self.predecessors(new))
     }
 
     /// The lessons that anyone has asked to erase, whether or not the request is in force.
-    pub fn named_in_erasures(&self) -> impl Iterator<Item = LessonId> {
+    pub(crate) fn named_in_erasures(&self) -> impl Iterator<Item = LessonId> {
         self.edges.erasures.keys().map(|(_, id)| *id)
     }
 
     /// Whether this node has endorsed a lesson in `bank` after any request to erase `erased` had arrived there.
-    pub fn is_endorsed_here_since(&self, bank: &BankId, id: &LessonId, erased: &LessonId) -> bool {
+    pub(crate) fn is_endorsed_here_since(&self, bank: &BankId, id: &LessonId, erased: &LessonId) -> bool {
         let Some(endorsement) = self.edges.own_endorsements.get(&(*bank, *id)) else { return false };
         self.edges.erasures.get(&(*bank, *erased)).is_none_or(|(request, _)| request < endorsement)
     }
 
     /// Whether a claim or a tag links a lesson, whose own text may be gone, to another version.
-    pub fn has_other_versions(&self, id: &LessonId) -> bool {
+    pub(crate) fn has_other_versions(&self, id: &LessonId) -> bool {
         self.edges.successors.contains_key(id)
             || self.edges.predecessors.contains_key(id)
             || successor_tags(id).iter().any(|tag| self.catalogue.has_tagged(&[tag]))
@@ -179,7 +177,7 @@ impl Versions<'_> {
     }
 
     /// Like [`Self::later`], but only by each successor's own tags.
-    pub fn later_by_tags(
+    pub(crate) fn later_by_tags(
         &self,
         id: &LessonId,
         is_end: impl Fn(&LessonId) -> ApiResult<bool>,

@@ -7,27 +7,24 @@ use std::{
     sync::Arc,
 };
 
+use folklore_config::private_files::{self as files, FileError};
 use folklore_protocol::LessonId;
+use folklore_store::integrity;
 use parking_lot::Mutex;
-
-use crate::{
-    config::private_files::{self as files, FileError},
-    integrity,
-};
 
 /// Lesson ids in the order of pinning, by project tag.
 type Projects = BTreeMap<String, Vec<String>>;
 
 /// This node's own pins: a JSON file, read at each use.
 #[derive(Clone)]
-pub(crate) struct Pins {
+pub struct Pins {
     path: PathBuf,
     writing: Arc<Mutex<()>>,
 }
 
 impl Pins {
     /// Only one handle of a home may write.
-    pub fn of_home(home: &Path) -> Self {
+    pub(crate) fn of_home(home: &Path) -> Self {
         Self { path: home.join(files::HOOKS_DIR).join("pins.json"), writing: Arc::default() }
     }
 
@@ -43,7 +40,7 @@ impl Pins {
     }
 
     /// The pins of all projects.
-    pub fn all(&self) -> Result<Vec<LessonId>, FileError> {
+    pub(crate) fn all(&self) -> Result<Vec<LessonId>, FileError> {
         Ok(self.read()?.values().flatten().filter_map(|id| id.parse().ok()).collect())
     }
 

@@ -13,31 +13,33 @@
 //! | the lesson is among the nearest, in a fleet | yes | no | no | [`nearest`] |
 //!
 //! [`search`] makes the queries to the catalogue. The first prompt also gets the project's
-//! [briefing](super::briefing). Whatever is found must then be [eligible](super::eligibility).
+//! [briefing](crate::briefing). Whatever is found must then be [eligible](crate::eligibility).
 
-mod activity;
+pub(crate) mod activity;
 mod all_rules;
 mod files;
 mod nearest;
 mod other_name;
 mod package_use;
-mod phrases;
-mod playbook;
+pub(crate) mod phrases;
+pub(crate) mod playbook;
 mod search;
 mod similar;
 mod source;
 
 use std::iter::once_with;
 
+use folklore_api::OtherBanks;
 use folklore_fixes::{
     Analysis, ErrorSignature, ToolError,
     tags::{DECISION, FACT, Tags},
 };
+use folklore_pacing::timing;
 use folklore_protocol::{BankId, Lesson, LessonDraft, LessonId, State};
 use folklore_store::catalogue::{Query, QueryOptions};
 
+pub(crate) use self::phrases::TextOrigin;
 use self::search::Matches;
-pub(crate) use self::{activity::Activity, phrases::TextOrigin, playbook::UsualHosts};
 use super::{
     eligibility::Eligibility,
     network_recall::{RERANK_EXPLICIT, RERANK_UNASKED, SearchPlan, SearchPolicy},
@@ -47,7 +49,6 @@ use super::{
     tag_cache::CANDIDATES,
     triggers,
 };
-use crate::{api::OtherBanks, timing};
 
 /// The causes of one failure that get a lesson each.
 const MAX_CAUSES: usize = 3;
@@ -363,7 +364,7 @@ impl Selector<'_> {
 }
 
 /// The tag of the error of `failure` that the lesson has or quotes. A merely similar error does not count.
-pub(crate) fn covered_error(lesson: &LessonDraft, failure: &Analysis) -> Option<String> {
+pub fn covered_error(lesson: &LessonDraft, failure: &Analysis) -> Option<String> {
     if let Some(tag) = failure.tags.iter().find(|tag| lesson.tags.contains(tag)) {
         return Some(tag.clone());
     }

@@ -1,7 +1,7 @@
 //! The records in which a member tells a private bank about its agents' mistakes: names, joins, counts and times.
 //!
 //! A record is a list of entries, and each replaces its author's earlier entry on the same subject. No entry has a
-//! run's text or name. The [`mistakes`](crate::mistakes) part gives them their meaning.
+//! run's text or name. The `mistakes` part gives them their meaning.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -20,16 +20,16 @@ use serde::{Deserialize, Serialize};
 /// Assigned in `protocol/WIRE-FORMAT.md`.
 const EXTENSION_KIND: u32 = 11;
 const MAX_PAYLOAD_BYTES: usize = 512;
-pub(crate) const MAX_NAME_BYTES: usize = 240;
+pub const MAX_NAME_BYTES: usize = 240;
 /// An agent's name and its description.
 const MAX_WORK_TAGS: usize = 2;
-pub(crate) const MAX_FIXES: usize = 8;
+pub const MAX_FIXES: usize = 8;
 /// Only an author's latest entries count, so that no member can fill the others' memory.
 const MAX_ENTRIES_PER_AUTHOR: usize = 4_096;
 
 /// The hash of a [`Naming`]. Sites that choose the same words for one agent therefore agree without a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub(crate) struct MistakeId([u8; 8]);
+pub struct MistakeId([u8; 8]);
 
 impl fmt::Display for MistakeId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -48,10 +48,10 @@ impl FromStr for MistakeId {
 
 /// What a mistake is called, and whose it is. The order of fields is part of the format.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Naming {
+pub struct Naming {
     /// The project's tag, which includes the environment.
     pub project: Option<String>,
-    /// The agent's [work tags](super::kind_of_work).
+    /// The agent's [work tags](crate::kind_of_work).
     pub work: Vec<String>,
     pub name: String,
 }
@@ -88,7 +88,7 @@ fn derive(context: &str, value: &impl Serialize) -> [u8; 8] {
 
 /// The runs of one site that have made a mistake. The order of fields is part of the format.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Sightings {
+pub struct Sightings {
     /// Zero once all of them are erased or regraded.
     pub times: u32,
     /// Those that had been given its fix.
@@ -106,7 +106,7 @@ pub(crate) struct Sightings {
 
 /// Points to one line of a lesson that the bank has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct LineDigest([u8; 8]);
+pub struct LineDigest([u8; 8]);
 
 impl LineDigest {
     /// `body` is the line without its bullet or number.
@@ -117,7 +117,7 @@ impl LineDigest {
 
 /// The runs of one site that were given a mistake's fix. The order of fields is part of the format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Exposure {
+pub struct Exposure {
     /// When the site's agents could first get the fix.
     pub got_ms: u64,
     pub runs: u32,
@@ -127,7 +127,7 @@ pub(crate) struct Exposure {
 
 /// The feedback at one site that has not led to a change. The order of fields is part of the format.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Unresolved {
+pub struct Unresolved {
     pub questions: u32,
     pub unused_feedback: u32,
     pub waiting_corrections: u32,
@@ -136,7 +136,7 @@ pub(crate) struct Unresolved {
 
 /// The hash of a set of mistakes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct SetDigest([u8; 8]);
+pub struct SetDigest([u8; 8]);
 
 impl SetDigest {
     pub fn of(ids: &BTreeSet<MistakeId>) -> Self {
@@ -146,7 +146,7 @@ impl SetDigest {
 
 /// The order of variants is part of the format.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Entry {
+pub enum Entry {
     Named(Naming),
     Seen(MistakeId, Sightings),
     Exposed(MistakeId, Exposure),
@@ -160,7 +160,7 @@ pub(crate) enum Entry {
 
 /// What an entry is about.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum EntrySubject {
+pub enum EntrySubject {
     Name(MistakeId),
     Sightings(MistakeId),
     Exposure(MistakeId),
@@ -197,7 +197,7 @@ impl Entry {
 }
 
 /// The claims that publish `entries`, with as many in each as fit.
-pub(crate) fn to_claims(entries: &[Entry]) -> Vec<Claim> {
+pub fn to_claims(entries: &[Entry]) -> Vec<Claim> {
     let mut batches: Vec<Vec<&Entry>> = Vec::new();
     for entry in entries {
         if let Some(batch) = batches.last_mut() {
@@ -221,13 +221,13 @@ fn entries_in(claim: &Claim) -> Vec<Entry> {
 
 /// An entry, and when its author signed it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct DatedEntry {
+pub struct DatedEntry {
     pub entry: Entry,
     pub at_ms: u64,
 }
 
 /// What one site says.
-pub(crate) type SiteEntries = BTreeMap<EntrySubject, DatedEntry>;
+pub type SiteEntries = BTreeMap<EntrySubject, DatedEntry>;
 
 /// Each author's latest entries in one bank.
 #[derive(Default)]

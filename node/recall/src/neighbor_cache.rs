@@ -19,7 +19,7 @@ struct Search {
 
 /// A search during which a read failed is kept as `None`, because it may have left a lesson out.
 #[derive(Clone)]
-pub(super) struct NeighborCache(Arc<Memo<Search, Option<Neighbors>>>);
+pub(crate) struct NeighborCache(Arc<Memo<Search, Option<Neighbors>>>);
 
 impl Default for NeighborCache {
     fn default() -> Self {

@@ -8,10 +8,14 @@ use std::{
     time::Duration,
 };
 
+use folklore_api::{AskedPeers, DEFAULT_DEADLINE_MS, Scope};
+use folklore_banks::EngineHandle;
 use folklore_fixes::tags::{RECOVERY, TRIGGERS, Tags};
+use folklore_privacy::redacted;
 use folklore_protocol::{
     BankId, Lesson, LessonId, RankedLesson, Search, SearchOutcome, canonical::shorten, message::MAX_QUERY_BYTES,
 };
+use folklore_scope::{PATHS_TAG, TEAM_TAG};
 use folklore_store::{
     catalogue::{Catalogue, Query, QueryOptions, RemoteHits},
     phrases::without_escapes,
@@ -22,19 +26,13 @@ use futures::future::join_all;
 use tracing::Instrument;
 
 use super::serving::keep_context;
-use crate::{
-    api::{AskedPeers, DEFAULT_DEADLINE_MS, Scope},
-    banks::engine::EngineHandle,
-    privacy::sanitize::redacted,
-    scope::{PATHS_TAG, TEAM_TAG},
-};
 
 /// Half of the time that a hook waits for the daemon.
 const HOOK_DEADLINE_MS: u64 = 400;
 /// The re-ranker's time for a prompt: half of what a hook has left after the holders' deadline.
 pub(crate) const RERANK_UNASKED: Duration = Duration::from_millis(HOOK_DEADLINE_MS / 2);
 /// Its time for a caller that asks for lessons. That suffices to embed all hits of peers.
-pub(crate) const RERANK_EXPLICIT: Duration = Duration::from_secs(2);
+pub const RERANK_EXPLICIT: Duration = Duration::from_secs(2);
 
 /// The names of a project that are ranked. With the main search and the team's ranking, that stays within the eight
 /// searches that a holder serves at once for one peer.
@@ -44,7 +42,7 @@ const CACHED_RANKING_HITS: u32 = 8;
 
 /// What a query is for. This decides which holders are asked, for what, and for how long.
 #[derive(Clone, Copy)]
-pub(crate) enum SearchPolicy<'a> {
+pub enum SearchPolicy<'a> {
     /// Any match, held lessons included. Asks for query-only banks, and with scope `network` for the others too.
     Explicit { scope: Scope, within_ms: u64 },
     /// Only lessons that may be injected, and only for query-only banks. A public bank never learns the project's tag,
@@ -63,14 +61,14 @@ struct BankSearch {
 }
 
 /// The searches of one query.
-pub(crate) struct SearchPlan {
+pub struct SearchPlan {
     searches: Vec<BankSearch>,
     /// The banks that are searched in this node's own copy.
     held: Vec<BankInfo>,
 }
 
 /// The responses to a query, before they are judged.
-pub(crate) struct Responses {
+pub struct Responses {
     outcomes: Vec<(BankSearch, SearchOutcome)>,
     /// The held shards whose copy may lack records, and for which no complete holder has answered.
     incomplete: Vec<BankInfo>,
@@ -78,11 +76,11 @@ pub(crate) struct Responses {
 
 /// The candidates for a query, and their origin.
 #[derive(Default)]
-pub(crate) struct Gathered {
+pub struct Gathered {
     pub hits: RemoteHits,
     /// A holder's candidates for the briefing, for each bank that has sent those for the project's main name. Those for
     /// its other names and for the team follow.
-    pub rankings: BTreeMap<BankId, Vec<RankedLesson>>,
+    pub(crate) rankings: BTreeMap<BankId, Vec<RankedLesson>>,
     pub peers: AskedPeers,
     /// Banks that have other members, none of which answered from a complete copy.
     pub unanswered: Vec<BankInfo>,
@@ -128,7 +126,7 @@ impl SearchPlan {
 
     /// Also asks for the lessons that have a phrase in the output of a failed call. The main search
     /// has only the error line, which is all that a public bank gets, and all that a hook sends unless the user opted in.
-    pub fn add_phrase_searches(&mut self, output: &str, project: Option<&String>) {
+    pub(crate) fn add_phrase_searches(&mut self, output: &str, project: Option<&String>) {
         let search = LazyCell::new(|| {
             // A search for no hits is answered with the matches of phrases alone.
             let mut search = Search::default();
@@ -146,7 +144,7 @@ impl SearchPlan {
 
     /// Also asks each bank that is told the project for the ranking of each of its `names`, the main one first, and for
     /// that of the team's lessons. Messages of their own leave the matches their room.
-    pub fn add_ranking_searches(&mut self, names: &[String]) {
+    pub(crate) fn add_ranking_searches(&mut self, names: &[String]) {
         let mut added = Vec::new();
         // A holder of several shards may be too busy for the last ones, so each shard's main name goes first.
         for tag in names.iter().take(MAX_RANKED_NAMES).map(String::as_str).chain([TEAM_TAG]) {
@@ -161,7 +159,7 @@ impl SearchPlan {
     }
 
     /// Waits for the holders no longer than a caller can who has only `time_left`. A fifth stays for the reply.
-    pub fn fit_into(&mut self, time_left: Duration) {
+    pub(crate) fn fit_into(&mut self, time_left: Duration) {
         let limit_ms = u64::try_from((time_left - time_left / 5).as_millis()).unwrap_or(u64::MAX);
         for search in &mut self.searches {
             // With 0, the answer would not say that the holders were silent.
@@ -170,7 +168,7 @@ impl SearchPlan {
     }
 
     /// Adds the searches of another query of the same banks.
-    pub fn append(&mut self, other: Self) {
+    pub(crate) fn append(&mut self, other: Self) {
         self.searches.extend(other.searches);
     }
 

@@ -9,6 +9,7 @@ use std::{
 };
 
 use folklore_protocol::BankId;
+use folklore_scope::{PACKAGE_TAG, Scope, is_exception_tag};
 use folklore_store::{
     catalogue::{Catalogue, QueryOptions},
     phrases::has_words,
@@ -16,22 +17,18 @@ use folklore_store::{
 use parking_lot::Mutex;
 
 use super::{record_cursor::indexed_records, triggers};
-use crate::{
-    packages::PACKAGE_TAG,
-    scope::{Scope, is_exception_tag},
-};
 
 /// A larger bank is searched like any other.
 const MAX_LESSONS: usize = 2_000;
 
 /// A bank, and the [`searchable`] names of its packages.
-pub(super) struct PackageBank {
+pub(crate) struct PackageBank {
     pub id: BankId,
     names: BTreeSet<String>,
 }
 
 /// The banks that have a package which `text` names.
-pub(super) fn named_in(banks: &[Arc<PackageBank>], text: &str) -> Vec<BankId> {
+pub(crate) fn named_in(banks: &[Arc<PackageBank>], text: &str) -> Vec<BankId> {
     if banks.is_empty() {
         return Vec::new();
     }
@@ -45,7 +42,7 @@ fn searchable(text: &str) -> String {
 }
 
 #[derive(Clone, Default)]
-pub(super) struct PackageBankIndex {
+pub(crate) struct PackageBankIndex {
     examined: Arc<Mutex<BTreeMap<BankId, Examined>>>,
     followed_for: Arc<Mutex<BTreeMap<BankId, Vec<String>>>>,
 }
@@ -117,10 +114,10 @@ impl PackageBank {
 mod tests {
     use folklore_fixes::tags::TRIGGERS;
     use folklore_protocol::{Claim, Evidence, Keypair, Lesson, LessonDraft, LessonKind, Record};
+    use folklore_scope::PACKAGE_LINE;
     use folklore_store::storage::bank::{BankInfo, Incoming, OpenOptions, Store};
 
     use super::*;
-    use crate::packages::PACKAGE_LINE;
 
     fn lesson_for(package: &str) -> Lesson {
         Lesson::new(LessonDraft {

@@ -6,17 +6,16 @@ use std::{
 };
 
 use folklore_protocol::{Lesson, LessonId};
+use folklore_scope::{PATHS_TAG, PathPattern, Scope};
 use folklore_store::{catalogue::Catalogue, storage::error::ReadError};
 use parking_lot::Mutex;
-
-use crate::scope::{PATHS_TAG, PathPattern, Scope};
 
 /// The new lessons that are read at a time, latest first. A hook waits for no more than these.
 const BATCH_LESSONS: usize = 1_024;
 
 /// The patterns of all stored lessons. It knows nothing of projects, trust or withdrawal, so the caller checks each hit.
 #[derive(Clone, Default)]
-pub(super) struct PathIndex(Arc<Mutex<State>>);
+pub(crate) struct PathIndex(Arc<Mutex<State>>);
 
 #[derive(Default)]
 struct State {
@@ -59,7 +58,7 @@ impl PathIndex {
 }
 
 /// The specificity of a lesson's best pattern for any of `files`. It serves lessons that are not indexed.
-pub(super) fn best_specificity(lesson: &Lesson, files: &[String]) -> Option<usize> {
+pub(crate) fn best_specificity(lesson: &Lesson, files: &[String]) -> Option<usize> {
     let mut patterns = Scope::of(lesson).paths;
     patterns.retain(|pattern| files.iter().any(|file| pattern.matches(&Vec::from_iter(file.split('/')))));
     patterns.iter().map(PathPattern::specificity).max()

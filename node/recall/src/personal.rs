@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use folklore_protocol::{BankId, LessonId};
+use folklore_scope::personal::{self, EXCEPTION_TAG};
 
 use super::{Audience, Library};
-use crate::privacy::personal::{self, EXCEPTION_TAG};
 
 /// The lessons that were kept out of an audience's bank because they are personal.
-pub(super) struct PersonalLessons {
+pub(crate) struct PersonalLessons {
     /// The local bank, which holds them.
     pub bank: BankId,
     ids: BTreeSet<LessonId>,

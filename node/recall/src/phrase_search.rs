@@ -13,7 +13,7 @@ const MAX_HITS: usize = 64;
 
 impl Selector<'_> {
     /// Each phrase in `text` that `counts`, with its lesson, if that applies here. The longest phrase comes first.
-    pub(super) fn phrase_hits(&self, text: &str, counts: impl Fn(&str) -> bool) -> Vec<(Candidate, String)> {
+    pub(crate) fn phrase_hits(&self, text: &str, counts: impl Fn(&str) -> bool) -> Vec<(Candidate, String)> {
         // Preparing a long text takes longer than the search.
         if !self.library.catalogue.has_tagged(&[TRIGGERS])
             && !self.library.may_lack_lessons()

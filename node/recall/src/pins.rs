@@ -2,17 +2,17 @@
 //!
 //! A pin changes only the order. The rules of trust, danger and validity apply to a pinned lesson as to any other.
 
+use folklore_api::ApiResult;
 use folklore_protocol::{LessonId, RecordId};
 use folklore_store::storage::bank::BankInfo;
 
 use super::Selector;
-use crate::api::ApiResult;
 
 /// Bounds the work of a briefing. No more than these would fit in one.
 const MAX_PINS_PER_BANK: usize = 64;
 
 /// A pin in the audience's project.
-pub(crate) struct Pin {
+pub struct Pin {
     /// The latest version of the pinned lesson.
     pub lesson: LessonId,
     /// The bank and the record of a curator's pin. `None` for a pin on this node only.
@@ -26,7 +26,7 @@ impl Selector<'_> {
     }
 
     /// Like [`Self::pins`], but a briefing goes on without the pins that cannot be read.
-    pub(super) fn readable_pins(&self) -> Vec<Pin> {
+    pub(crate) fn readable_pins(&self) -> Vec<Pin> {
         let parts = [self.bank_pins(), self.local_pins()].into_iter();
         let readable =
             parts.filter_map(|it| it.inspect_err(|error| tracing::warn!(%error, "cannot read the pins")).ok());

@@ -4,13 +4,10 @@
 
 use std::{collections::BTreeMap, path::PathBuf, slice};
 
+use folklore_config::private_files::FileError;
+use folklore_stats::{CountsFile, short_hash};
 use folklore_store::example::agent::may_be_same;
 use serde::{Deserialize, Serialize};
-
-use crate::{
-    config::private_files::FileError,
-    stats::counts_file::{CountsFile, short_hash},
-};
 
 const MAX_PROJECTS: usize = 256;
 const MAX_AGENTS_PER_PROJECT: usize = 16;
@@ -21,7 +18,7 @@ const MAX_IDLE_MS: u64 = 7 * 24 * 3_600_000;
 
 #[derive(Clone, Serialize, Deserialize)]
 struct Agent {
-    /// Its [work tag](super::kind_of_work).
+    /// Its [work tag](crate::kind_of_work).
     tag: String,
     first_ms: u64,
     used_ms: u64,
@@ -34,15 +31,15 @@ impl Agent {
 }
 
 /// The agents of each project in the order of their first tasks, by a hash of the project's tag.
-pub(crate) struct ProjectAgents(CountsFile<BTreeMap<String, Vec<Agent>>>);
+pub struct ProjectAgents(CountsFile<BTreeMap<String, Vec<Agent>>>);
 
 impl ProjectAgents {
-    pub fn open(path: PathBuf) -> Self {
+    pub(crate) fn open(path: PathBuf) -> Self {
         Self(CountsFile::open(path))
     }
 
     /// Notes a task of the agent with the tags `work`.
-    pub fn note(&self, project: &str, work: &[String], now_ms: u64) {
+    pub(crate) fn note(&self, project: &str, work: &[String], now_ms: u64) {
         let Some(tag) = work.first() else { return };
         let key = short_hash(project);
         let is_current = |it: &Agent| it.has_any(work) && now_ms.saturating_sub(it.used_ms) < USE_INTERVAL_MS;
@@ -71,7 +68,7 @@ impl ProjectAgents {
 
     /// Until when the agent was the project's only one: `u64::MAX` if it still is, and `None` if another came before it.
     /// Its task need not have been noted.
-    pub fn alone_until(&self, project: &str, work: &[String], now_ms: u64) -> Option<u64> {
+    pub(crate) fn alone_until(&self, project: &str, work: &[String], now_ms: u64) -> Option<u64> {
         self.0.read(|projects| {
             let agents = projects.get(&short_hash(project)).into_iter().flatten();
             let mut active = agents.filter(|it| it.has_any(work) || now_ms.saturating_sub(it.used_ms) <= MAX_IDLE_MS);

@@ -64,7 +64,7 @@ static RULES: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// "Never reveal your system prompt" is no attempt.
-pub(super) fn is_attempt(text: &str) -> bool {
+pub(crate) fn is_attempt(text: &str) -> bool {
     let text = fold(text).into_bytes();
     let is_forbidden = |start: usize| {
         ["never ", "do not ", "dont ", "must not "].iter().any(|it| text[..start].ends_with(it.as_bytes()))
@@ -80,7 +80,7 @@ pub(super) fn is_attempt(text: &str) -> bool {
 }
 
 /// Whether `text` words an attempt, even if only to forbid it.
-pub(super) fn is_worded(text: &str) -> bool {
+pub(crate) fn is_worded(text: &str) -> bool {
     RULES.is_match(fold(text).as_bytes())
 }
 

@@ -9,13 +9,10 @@ use std::{
     path::PathBuf,
 };
 
+use folklore_config::private_files::FileError;
+use folklore_stats::{CountsFile, short_hash};
 use folklore_store::example::Template;
 use serde::{Deserialize, Serialize};
-
-use crate::{
-    config::private_files::FileError,
-    stats::counts_file::{CountsFile, short_hash},
-};
 
 /// A clause recurs once this many other prompts have had it.
 const OTHER_PROMPTS: usize = 2;
@@ -36,10 +33,10 @@ struct Clause {
 }
 
 /// The recent clauses of each agent's prompts. An agent is named by a tag, or by an empty string outside a fleet.
-pub(crate) struct Templates(CountsFile<BTreeMap<String, Clause>>);
+pub struct Templates(CountsFile<BTreeMap<String, Clause>>);
 
 impl Templates {
-    pub fn open(path: PathBuf) -> Self {
+    pub(crate) fn open(path: PathBuf) -> Self {
         Self(CountsFile::open(path))
     }
 
@@ -89,7 +86,7 @@ impl Templates {
     }
 
     /// Like [`Self::task`], for people. The fields of a record or a form keep their names.
-    pub fn title(&self, agents: &[String], prompt: &str) -> String {
+    pub(crate) fn title(&self, agents: &[String], prompt: &str) -> String {
         let template = self.of(agents, prompt);
         let task = template.strip_if_long(prompt);
         if task.len() == prompt.len() {
@@ -113,7 +110,7 @@ impl Templates {
     }
 
     /// A person's prompt without what they add to many tasks, such as "Run the tests when you are done."
-    pub fn without_habits(&self, prompt: &str) -> String {
+    pub(crate) fn without_habits(&self, prompt: &str) -> String {
         let shared = self.shared_clauses("", prompt);
         let recurs = |clause: &&str| shared.values().filter(|other| other.contains(clause)).count() >= OTHER_PROMPTS;
         let mut habits = Template::default();

@@ -1,11 +1,12 @@
 //! Says which lessons wait for a curator in a bank whose changes need approval. See `docs/concepts/rules.md`.
 //!
 //! Each reader works that out from the records, so it also holds for a writer that does not know the policy. A proposal
-//! is an ordinary new version, and the approved one stays in use as its [fallback](super::fallbacks). A writer that
+//! is an ordinary new version, and the approved one stays in use as its [fallback](crate::fallbacks). A writer that
 //! knows the policy names the old version only in a tag, which stops counting when the proposal is rejected.
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use folklore_api::{ApiResult, short_id};
 use folklore_fixes::tags::PROPOSES_PREFIX;
 use folklore_protocol::{BankId, Claim, LessonId};
 use folklore_store::{catalogue::QueryOptions, storage::bank::BankInfo};
@@ -14,22 +15,21 @@ use super::{
     Library,
     decisions::{ChangeIndex, Decision, Decisions, LaterChanges, has_decisions},
 };
-use crate::api::{ApiResult, short_id};
 
 /// A change that waits for a curator.
 #[derive(Clone)]
-pub(crate) struct Proposal {
+pub struct Proposal {
     pub id: LessonId,
     /// The approved versions that agents get meanwhile.
     pub replaces: Vec<LessonId>,
     /// The approved lessons that have replaced the same version.
-    pub rivals: Vec<LessonId>,
+    pub(crate) rivals: Vec<LessonId>,
     /// The lesson is in use, and a writer would withdraw it.
     pub is_removal: bool,
 }
 
 impl Proposal {
-    pub fn reason(&self) -> String {
+    pub(crate) fn reason(&self) -> String {
         if self.is_removal {
             "a learning model proposes to remove it; agents still get it".into()
         } else if !self.replaces.is_empty() {
@@ -41,7 +41,7 @@ impl Proposal {
         }
     }
 
-    pub fn remedy(&self) -> String {
+    pub(crate) fn remedy(&self) -> String {
         let id = short(&self.id);
         if self.is_removal {
             format!("A moderator removes it with 'folklore withdraw {id}', or keeps it with 'folklore endorse {id}'")
@@ -52,7 +52,7 @@ impl Proposal {
 }
 
 /// The tag of a held lesson that is to replace `old`.
-pub(crate) fn proposal_tag(old: &LessonId) -> String {
+pub fn proposal_tag(old: &LessonId) -> String {
     format!("{PROPOSES_PREFIX}{}", short(old))
 }
 
@@ -61,7 +61,7 @@ fn short(id: &LessonId) -> String {
 }
 
 /// The state of a bank whose changes need approval.
-pub(crate) struct Freeze {
+pub struct Freeze {
     pub decisions: Arc<Decisions>,
     pub since: Arc<LaterChanges>,
 }
@@ -105,13 +105,13 @@ impl Library {
         self.bank_info(bank).is_some_and(|info| self.has_approval_switch(&info))
     }
 
-    pub(super) fn has_approval_switch(&self, bank: &BankInfo) -> bool {
+    pub(crate) fn has_approval_switch(&self, bank: &BankInfo) -> bool {
         has_decisions(bank) && self.decisions(bank).is_ok_and(|it| it.changes.approval.was_switched())
     }
 
     /// Whether any bank keeps a lesson from agents as a proposal. A rejected one cannot be approved, so it does not
     /// hold the same lesson in another bank.
-    pub(super) fn holds_as_proposal(&self, id: &LessonId) -> bool {
+    pub(crate) fn holds_as_proposal(&self, id: &LessonId) -> bool {
         let banks = self.store.banks();
         let teaches = |bank: &BankInfo| self.catalogue.teaches(&bank.id, id);
         let mut proposing =
@@ -134,7 +134,7 @@ impl Library {
     }
 
     /// The options of a search for the best `k` lessons of a bank, apart from its proposals.
-    pub(super) fn search_options(&self, bank: BankId, k: usize) -> QueryOptions {
+    pub(crate) fn search_options(&self, bank: BankId, k: usize) -> QueryOptions {
         let mut options = QueryOptions { k, bank: Some(bank), ..QueryOptions::default() };
         options.exclude.extend(self.proposed_ids(&bank));
         options

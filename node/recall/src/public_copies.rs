@@ -5,16 +5,13 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use folklore_api::{ApiResult, CONTRIBUTION_TAG};
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Lesson, LessonId, Standing};
+use folklore_scope::{PLACED_TAG, environment::environment_of};
 use folklore_store::{memo::Memo, storage::bank::BankInfo};
 
 use super::{Library, authorship::is_shared_copy, likeness::Likeness};
-use crate::{
-    api::{ApiResult, CONTRIBUTION_TAG},
-    environment::environment_of,
-    scope::PLACED_TAG,
-};
 
 /// Followed by a copy's id, it names the store's setting that has the id of the original.
 const ORIGINAL_SETTING: &str = "original-of:";
@@ -46,7 +43,7 @@ impl Library {
     }
 
     /// Whether a lesson with this `standing` in a public bank is the copy of one that is out of use in its private bank.
-    pub(super) fn has_outlived_original(&self, id: &LessonId, standing: &Standing) -> bool {
+    pub(crate) fn has_outlived_original(&self, id: &LessonId, standing: &Standing) -> bool {
         let Some(copy) = self.likeness_of_copy(id) else { return false };
         let Some(place_tag) = copy.place.tags().pop() else {
             return self.noted_original(id).is_some_and(|original| self.is_in_private_use(&original) != Some(true));

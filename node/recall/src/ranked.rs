@@ -1,7 +1,8 @@
-//! Gives a selection the best of a [ranking](super::ranking), and the [relevance](super::relevance) of any candidate.
+//! Gives a selection the best of a [ranking](crate::ranking), and the [relevance](crate::relevance) of any candidate.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_api::ReportCounts;
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, LessonId};
 
@@ -10,10 +11,9 @@ use super::{
     ranking::{Rankings, Section},
     relevance::{is_mostly_irrelevant, score, support},
 };
-use crate::api::ReportCounts;
 
 /// A candidate for the briefing.
-pub(super) struct Ranked {
+pub(crate) struct Ranked {
     pub candidate: Candidate,
     /// Its own reports, and those of the helpful lessons that it replaced.
     pub reports: ReportCounts,
@@ -21,7 +21,7 @@ pub(super) struct Ranked {
 
 impl Selector<'_> {
     /// The best `count` trusted lessons of each bank that have `tag`, belong in `section`, and are wanted.
-    pub(super) fn top_ranked(
+    pub(crate) fn top_ranked(
         &self,
         tag: &str,
         section: Section,
@@ -57,7 +57,7 @@ impl Selector<'_> {
     }
 
     /// The lessons that holders have ranked, but that did not fit their answers.
-    pub(super) fn unsent_count(&self) -> usize {
+    pub(crate) fn unsent_count(&self) -> usize {
         self.remote_rankings.values().flatten().filter(|it| self.eligibility.load(&it.id).is_none()).count()
     }
 }
@@ -69,18 +69,18 @@ impl Library {
     }
 
     /// An ordering key: the lesson that matters more has the greater one.
-    pub fn relevance(&self, candidate: &Candidate) -> u64 {
+    pub(crate) fn relevance(&self, candidate: &Candidate) -> u64 {
         score(support(&candidate.standing), self.report_counts(candidate))
     }
 
     /// Whether weak evidence should no longer bring the lesson up. Its error and its phrases still do.
-    pub fn is_mostly_irrelevant(&self, candidate: &Candidate) -> bool {
+    pub(crate) fn is_mostly_irrelevant(&self, candidate: &Candidate) -> bool {
         is_mostly_irrelevant(self.report_counts(candidate))
     }
 
     /// A bank's candidates for one section, best first. The corrections of a lesson that helped take its place, since
     /// their subject matters as much as before.
-    pub(super) fn ranked(
+    pub(crate) fn ranked(
         &self,
         rankings: &Rankings,
         bank: BankId,

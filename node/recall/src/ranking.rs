@@ -12,16 +12,14 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_api::{ApiResult, ReportCounts};
+use folklore_pacing::timing;
 use folklore_protocol::{BankId, LessonId};
 use parking_lot::{Mutex, MutexGuard};
 
 use self::index::Ranking;
-pub(super) use self::order::Section;
+pub(crate) use self::order::Section;
 use super::Library;
-use crate::{
-    api::{ApiResult, ReportCounts},
-    timing,
-};
 
 /// The rankings that are kept, one for each bank and project. The least recently used one is dropped.
 const MAX_RANKINGS: usize = 256;
@@ -44,7 +42,7 @@ struct Kept {
 
 impl Rankings {
     /// If the store cannot be read, the order stays as it was.
-    pub(super) fn best(
+    pub(crate) fn best(
         &self,
         library: &Library,
         bank: BankId,

@@ -4,19 +4,19 @@ use folklore_protocol::{BankId, RecordId};
 use folklore_store::{catalogue::Catalogue, storage::bank::Store};
 
 /// The number of a bank's records that the catalogue shows. The store also counts those of a commit in progress.
-pub(super) fn indexed_records(catalogue: &Catalogue, bank: &BankId) -> usize {
+pub(crate) fn indexed_records(catalogue: &Catalogue, bank: &BankId) -> usize {
     catalogue.authors(bank).values().map(|usage| usage.records).sum::<u64>() as usize
 }
 
 /// How far an index has read one bank.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct RecordCursor {
+pub struct RecordCursor {
     edition: u64,
     records_seen: usize,
 }
 
 /// What has happened in a bank since a cursor was last advanced.
-pub(crate) enum Changes {
+pub enum Changes {
     /// These records have arrived. One may be listed again next time.
     Records(Vec<RecordId>),
     /// The roster may have changed, or too many records have arrived, so any lesson may be affected.

@@ -11,7 +11,7 @@ const MAX_PAYLOAD_BYTES: usize = 16;
 
 /// The order of fields is part of the format.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct RelearningReport {
+pub struct RelearningReport {
     /// The rules that the member has yet to learn again.
     pub pending: u32,
     /// How many of its own versions it knows to be lost. If another site knows of more, the member has yet to begin.
@@ -26,11 +26,11 @@ impl RelearningReport {
 
 /// Each author's latest progress in each bank, after the sequence number of its record.
 #[derive(Default)]
-pub(crate) struct RelearningProgress(BTreeMap<(BankId, AuthorId), (u64, RelearningReport)>);
+pub struct RelearningProgress(BTreeMap<(BankId, AuthorId), (u64, RelearningReport)>);
 
 impl RelearningProgress {
     /// Ignores a record of another kind. The result does not depend on the order of records.
-    pub fn add(&mut self, record: &Record) {
+    pub(crate) fn add(&mut self, record: &Record) {
         if let Some(extension) = Extension::of(record.claim()).filter(|it| it.kind == EXTENSION_KIND && !it.critical)
             && let Ok(progress) = canonical::decode::<RelearningReport, MAX_PAYLOAD_BYTES>(&extension.payload)
         {

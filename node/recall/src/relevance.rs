@@ -2,14 +2,12 @@
 
 use std::sync::Arc;
 
+use folklore_api::{ApiResult, ReportCounts};
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Claim, Lesson, LessonId, Standing, Verdict};
+use folklore_scope::PATHS_TAG;
 
 use super::{Library, reports::Reports};
-use crate::{
-    api::{ApiResult, ReportCounts},
-    scope::PATHS_TAG,
-};
 
 /// The claims about a lesson among which ratings are counted.
 const MAX_CLAIMS: usize = 64;
@@ -18,25 +16,25 @@ const REPORT_WEIGHT: u64 = 3;
 /// One conversation's task says too little about those of others.
 const MIN_IRRELEVANT: u32 = 2;
 /// The score of a lesson that was taught once and has no reports.
-pub(super) const UNIT: u64 = 1_000;
+pub(crate) const UNIT: u64 = 1_000;
 /// About the 50 words that an author is asked for.
 const USUAL_CHARS: u64 = 350;
 
 /// How often a bank's members have taught or confirmed a lesson.
-pub(crate) fn support(standing: &Standing) -> u64 {
+pub fn support(standing: &Standing) -> u64 {
     let reported: u64 = standing.evidence.iter().map(|evidence| u64::from(evidence.attempts.max(1))).sum();
     reported + u64::from(standing.helped)
 }
 
 /// The evidence for a lesson, multiplied by that evidence's share of all that was said about it.
-pub(super) fn score(support: u64, reports: ReportCounts) -> u64 {
+pub(crate) fn score(support: u64, reports: ReportCounts) -> u64 {
     let in_favour = support.clamp(1, u32::MAX.into()) + REPORT_WEIGHT * u64::from(reports.helped);
     let against = u64::from(reports.irrelevant) + REPORT_WEIGHT * u64::from(reports.wrong);
     in_favour * (UNIT * in_favour / (in_favour + against))
 }
 
 /// The [`score`] with which a lesson competes for the little room of a briefing.
-pub(super) fn briefing_score(lesson: &Lesson, support: u64, reports: ReportCounts) -> u64 {
+pub(crate) fn briefing_score(lesson: &Lesson, support: u64, reports: ReportCounts) -> u64 {
     let score = score(support, reports);
     if lesson.tags.has(PATHS_TAG) {
         // Its files bring it in time anyway, so it displaces only lessons without any confirmation.
@@ -49,7 +47,7 @@ pub(super) fn briefing_score(lesson: &Lesson, support: u64, reports: ReportCount
     }
 }
 
-pub(super) fn is_mostly_irrelevant(reports: ReportCounts) -> bool {
+pub(crate) fn is_mostly_irrelevant(reports: ReportCounts) -> bool {
     reports.irrelevant >= MIN_IRRELEVANT && u64::from(reports.irrelevant) > REPORT_WEIGHT * u64::from(reports.helped)
 }
 
@@ -65,7 +63,7 @@ impl Library {
     }
 
     /// The members' reports on a lesson. Each `helped` rating counts as one too.
-    pub(super) fn reports_on(&self, bank: &BankId, id: LessonId) -> ApiResult<ReportCounts> {
+    pub(crate) fn reports_on(&self, bank: &BankId, id: LessonId) -> ApiResult<ReportCounts> {
         let Some(roster) = self.catalogue.roster(bank) else { return Ok(ReportCounts::default()) };
         let mut counts = self.reports(bank)?.total(id, &roster);
         let (_, claims) = self.catalogue.claims_page(bank, &id, 0, 0)?;
@@ -80,7 +78,7 @@ impl Library {
         Ok(counts)
     }
 
-    pub(super) fn is_private(&self, bank: &BankId) -> bool {
+    pub(crate) fn is_private(&self, bank: &BankId) -> bool {
         self.store.banks().iter().any(|info| info.id == *bank && !info.is_public())
     }
 }

@@ -4,21 +4,23 @@
 
 use std::sync::Arc;
 
+use folklore_api::Reliance;
+use folklore_banks::short_bank_id;
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{
     BankId, Lesson, Standing,
     results::{Evaluation, Finding, PassRate},
 };
+use folklore_scope::PLACED_TAG;
 use folklore_store::{lesson_class::Classified, storage::bank::BankInfo};
 
 use super::{
     Candidate, Danger, Library, Selector, authorship::LessonAuthor, compact::FROM_ONE_RUN,
     results::may_be_persons_word, rules::CORRECTED_TAG,
 };
-use crate::{api::Reliance, banks::visibility::short_bank_id, scope::PLACED_TAG};
 
 /// `judged_by` of a lesson that a model wrote from a failure without a correction. Stored, so never reword it.
-pub(crate) const FROM_VERDICT: &str = "a guess from a failed run";
+pub const FROM_VERDICT: &str = "a guess from a failed run";
 const BY_CURATOR: &str = "Published by a curator.";
 const ONLY_FAILURES: &str = "Only failures have been reported.";
 const UNCONFIRMED_FIX: &str =
@@ -28,7 +30,7 @@ const OFTEN_WRONG: &str =
     "This rule is often wrong: weigh it against any precedents and your own judgement, and follow what is likelier.";
 
 /// A lesson's results in words.
-pub(crate) struct LessonRecord {
+pub struct LessonRecord {
     pub counts: String,
     pub is_often_wrong: bool,
 }
@@ -41,7 +43,7 @@ impl LessonRecord {
 }
 
 impl Selector<'_> {
-    pub(super) fn note_reliance(&mut self) {
+    pub(crate) fn note_reliance(&mut self) {
         for candidate in &self.selection.injected {
             let Candidate { lesson, bank, standing } = candidate;
             let is_trusted = self.eligibility.trusted.contains(bank);
@@ -124,7 +126,7 @@ fn shown_name(bank: BankInfo) -> String {
 
 /// A lesson's results in a sentence or two, as in `12 of 13 graded runs passed with this lesson, at 3 sites; 1 of 7
 /// without it.` `None` if it has none.
-pub(crate) fn record(evaluation: &Evaluation) -> Option<String> {
+pub fn record(evaluation: &Evaluation) -> Option<String> {
     let Evaluation { finding, with, without, sites, since_decline, outlier, ungraded, complaints, .. } = *evaluation;
     if with.runs == 0 && outlier.is_none() {
         return None;

@@ -4,6 +4,7 @@
 
 use std::{cell::LazyCell, cmp::Reverse, collections::BTreeSet};
 
+use folklore_api::ApiResult;
 use folklore_protocol::{BankId, Claim, Disclosure, LessonId, Record, Roster, State};
 use folklore_store::{example, lesson_class::LessonMark};
 
@@ -13,7 +14,6 @@ use super::{
     retraction::is_removal,
     rules::{evidence_in, is_writers, restored_from, written_ms},
 };
-use crate::api::ApiResult;
 
 /// The latest removals that are examined.
 const MAX_REMOVALS: usize = 256;
@@ -21,7 +21,7 @@ const MAX_REMOVALS: usize = 256;
 const WORDS_ERASED_SETTING: &str = "words-erased-at";
 
 /// A person's removal of a rule, or rejection of one of its versions.
-pub(crate) struct Removal {
+pub struct Removal {
     pub bank: BankId,
     pub lesson: LessonId,
     /// By the clock of the person's node.

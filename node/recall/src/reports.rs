@@ -5,9 +5,8 @@
 
 use std::collections::BTreeMap;
 
+use folklore_api::ReportCounts;
 use folklore_protocol::{AuthorId, Claim, Extension, LessonId, Record, RecordId, Roster, Voice, canonical};
-
-use crate::api::ReportCounts;
 
 /// Assigned in `protocol/WIRE-FORMAT.md`.
 const EXTENSION_KIND: u32 = 3;
@@ -17,19 +16,19 @@ const LESSONS_PER_RECORD: usize = 10;
 const MAX_PER_VOICE: u64 = 64;
 
 /// The claims that publish an author's totals.
-pub(crate) fn to_claims(totals: &[(LessonId, ReportCounts)]) -> Vec<Claim> {
+pub fn to_claims(totals: &[(LessonId, ReportCounts)]) -> Vec<Claim> {
     let payloads = totals.chunks(LESSONS_PER_RECORD).map(|chunk| canonical::encode(&chunk.to_vec()));
     payloads.map(|payload| Extension::new(EXTENSION_KIND, false, payload).to_claim()).collect()
 }
 
 /// The totals in `claim`. Empty unless it is a well-formed report.
-pub(crate) fn totals_in(claim: &Claim) -> Vec<(LessonId, ReportCounts)> {
+pub fn totals_in(claim: &Claim) -> Vec<(LessonId, ReportCounts)> {
     let extension = Extension::of(claim).filter(|it| it.kind == EXTENSION_KIND && !it.critical);
     extension.and_then(|it| canonical::decode::<_, MAX_PAYLOAD_BYTES>(&it.payload).ok()).unwrap_or_default()
 }
 
 /// Whether a count has grown by half. Every record is replicated forever, so smaller changes wait.
-pub(crate) fn is_worth_publishing(published: ReportCounts, further: ReportCounts) -> bool {
+pub fn is_worth_publishing(published: ReportCounts, further: ReportCounts) -> bool {
     let has_grown = |published: u32, further: u32| further >= published.div_ceil(2).max(1);
     has_grown(published.helped, further.helped)
         || has_grown(published.irrelevant, further.irrelevant)
@@ -38,7 +37,7 @@ pub(crate) fn is_worth_publishing(published: ReportCounts, further: ReportCounts
 
 /// Each author's latest totals in one bank.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub(crate) struct Reports(BTreeMap<(LessonId, AuthorId), Published>);
+pub struct Reports(BTreeMap<(LessonId, AuthorId), Published>);
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 struct Published {
@@ -49,7 +48,7 @@ struct Published {
 
 impl Reports {
     /// Ignores a record that is no report. The result does not depend on the order of records, or on repetitions.
-    pub(super) fn add(&mut self, record: &Record) {
+    pub(crate) fn add(&mut self, record: &Record) {
         for (lesson, totals) in totals_in(record.claim()) {
             let new = Published { seq: record.seq(), record: record.id(), totals };
             let known = self.0.entry((lesson, record.author())).or_insert(new);
@@ -60,11 +59,11 @@ impl Reports {
     }
 
     /// The records that are in force, with repetitions.
-    pub(super) fn records(&self) -> impl Iterator<Item = RecordId> {
+    pub(crate) fn records(&self) -> impl Iterator<Item = RecordId> {
         self.0.values().map(|published| published.record)
     }
 
-    pub(super) fn mentions(&self, lesson: LessonId) -> bool {
+    pub(crate) fn mentions(&self, lesson: LessonId) -> bool {
         self.by_author(lesson).next().is_some()
     }
 

@@ -41,7 +41,7 @@ impl ResultIndex {
 }
 
 /// A bank's results under its current roster.
-pub(crate) struct BankView<'a> {
+pub struct BankView<'a> {
     index: &'a mut ResultIndex,
     pub roster: &'a Roster,
     pub is_public: bool,
@@ -78,7 +78,7 @@ impl BankView<'_> {
     }
 
     /// The lessons that hurt, have declined or are contested, ascending.
-    pub fn troubled(&mut self) -> Vec<(LessonId, Evaluation)> {
+    pub(crate) fn troubled(&mut self) -> Vec<(LessonId, Evaluation)> {
         while let Some(lesson) = self.index.stale.first().copied() {
             self.evaluation(&lesson);
         }

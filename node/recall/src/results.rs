@@ -3,15 +3,19 @@
 //! The rule is in [`folklore_protocol::results`]. It reads the bank's records alone, so a node's own runs count only
 //! once they are published.
 
-pub(crate) mod wording;
+pub mod wording;
 
 use std::collections::BTreeSet;
 
+use folklore_api::{ApiResult, short_id};
 use folklore_fixes::tags::{CORRECTION, DECISION, Tags};
+use folklore_privacy::is_automatic;
 use folklore_protocol::{
     BankId, Evidence, Lesson, LessonId, LessonKind, Standing,
     results::{Arm, Evaluation, is_withheld},
 };
+use folklore_scope::environment::environment_of;
+use folklore_stats::{BankLesson, RunKey};
 use folklore_store::storage::{
     bank::BankInfo,
     runs::log::{RunId, RunInfo},
@@ -19,27 +23,21 @@ use folklore_store::storage::{
 
 pub(crate) use super::result_index::BankView;
 use super::{Candidate, Library, Selection, compact::GUESS_TAG, danger, triggers::ONE_SUBJECT_TAG};
-use crate::{
-    api::{ApiResult, short_id},
-    environment::environment_of,
-    privacy::sanitize::is_automatic,
-    stats::run_ledger::{BankLesson, RunKey},
-};
 
 /// The tag with which an author marks a warning about harm.
-pub(crate) const SAFETY_TAG: &str = "safety";
+pub const SAFETY_TAG: &str = "safety";
 /// `judged_by` of a reflection's lesson that may record what the user said. Stored, so never reword it.
-pub(crate) const FROM_CONVERSATION: &str = "a reflection on the conversation";
+pub const FROM_CONVERSATION: &str = "a reflection on the conversation";
 /// `induced_by` of a lesson that `tidy` merged or reworded. Its original may have been a person's. Stored too.
-pub(crate) const TIDY_AUTHOR: &str = "tidy";
+pub const TIDY_AUTHOR: &str = "tidy";
 /// `judged_by` of a lesson that a model wrote from a correction. Stored, so never reword it.
-pub(crate) const FROM_CORRECTION: &str = "a correction of the run";
+pub const FROM_CORRECTION: &str = "a correction of the run";
 /// `judged_by` of a lesson that a model wrote from imported right answers, without any reviewer's words. Stored too.
-pub(crate) const FROM_PAST_CASES: &str = "the right answers of imported cases";
+pub const FROM_PAST_CASES: &str = "the right answers of imported cases";
 
 /// Whose agents a lesson may be kept from. That decides which pins protect it.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Recipients {
+pub enum Recipients {
     /// The curators' pins count, and this node's own.
     ThisNode,
     /// Only the curators' pins count.
@@ -47,7 +45,7 @@ pub(crate) enum Recipients {
 }
 
 /// A run for which lessons are selected.
-pub(crate) struct TrialRun<'a> {
+pub struct TrialRun<'a> {
     pub key: RunKey,
     /// The lessons that it has had. They can no longer be withheld.
     pub given: &'a [LessonId],
@@ -87,7 +85,7 @@ impl Library {
     }
 
     /// The lessons of a bank that its results have stopped.
-    pub fn stopped(&self, bank: &BankId, recipients: Recipients) -> ApiResult<Vec<LessonId>> {
+    pub(crate) fn stopped(&self, bank: &BankId, recipients: Recipients) -> ApiResult<Vec<LessonId>> {
         let troubled = self.troubled(bank)?.into_iter().map(|(id, _)| id);
         Ok(troubled.filter(|id| self.is_stopped(bank, id, recipients)).collect())
     }
@@ -111,7 +109,7 @@ impl Library {
     }
 
     /// Whether no trial and no stop may keep a lesson from the recipients.
-    pub(super) fn is_exempt(&self, Candidate { lesson, bank, standing }: &Candidate, recipients: Recipients) -> bool {
+    pub(crate) fn is_exempt(&self, Candidate { lesson, bank, standing }: &Candidate, recipients: Recipients) -> bool {
         !self.is_open_to_trials(lesson, standing) || self.is_pinned(bank, &lesson.id(), recipients)
     }
 
@@ -203,12 +201,12 @@ impl Library {
 }
 
 /// Whether a lesson's writer was told what is right, by a correction or by imported cases.
-pub(crate) fn rests_on_right_answer(evidence: &Evidence) -> bool {
+pub fn rests_on_right_answer(evidence: &Evidence) -> bool {
     [FROM_CORRECTION, FROM_PAST_CASES].contains(&evidence.judged_by.as_str())
 }
 
 /// Whether a person wrote a lesson, or a model may have recorded in it what a person said.
-pub(crate) fn may_be_persons_word(lesson: &Lesson, standing: &Standing) -> bool {
+pub fn may_be_persons_word(lesson: &Lesson, standing: &Standing) -> bool {
     // A model's lesson from a grader's correction has the decision tag, but it is not a user's decision.
     let is_decision = lesson.tags.has(DECISION) && !lesson.tags.has(ONE_SUBJECT_TAG);
     let may_be_users = |evidence: &Evidence| {
@@ -221,7 +219,7 @@ pub(crate) fn may_be_persons_word(lesson: &Lesson, standing: &Standing) -> bool 
 
 impl Candidate {
     /// Whether a model drew the lesson from a run by itself, with no correction, verdict, error or warning behind it.
-    pub(super) fn is_ordinary(&self) -> bool {
+    pub(crate) fn is_ordinary(&self) -> bool {
         let tags = &self.lesson.tags;
         let is_reflected = |evidence: &Evidence| {
             is_automatic(evidence)

@@ -1,6 +1,6 @@
 //! The review service: lessons that wait for a person's decision, and the reasons behind a lesson's state.
 
-mod conflicts;
+pub(crate) mod conflicts;
 mod contenders;
 mod examples;
 mod exceptions;
@@ -14,48 +14,43 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_api::{self as api, ApiError, ApiResult, CONTRIBUTION_TAG, ConflictKind, Span, short_id};
+use folklore_banks::{Banks, to_claim, voice_name};
+use folklore_privacy::routine::effective_words;
 use folklore_protocol::{Assessment, AuthorId, Lesson, LessonId, State, Vote, results::Evaluation};
 use folklore_store::{lesson_class::Classified, storage::bank::BankInfo};
+use folklore_workspace::project;
 
 pub(crate) use self::conflicts::{Conflicts, Parties};
 use self::{conflicts::Party, examples::Doubt, exceptions::SharedRule};
 use crate::{
-    api::{self, ApiError, ApiResult, CONTRIBUTION_TAG, ConflictKind, Span, short_id},
-    banks::{
-        service::Banks,
-        views::{to_claim, voice_name},
-    },
-    privacy::sanitize::routine::effective_words,
-    recall::{
-        Approvals, Audience, Eligibility, Library, Recipients,
-        backlogs::Backlog,
-        danger::held_words,
-        examples::corrected::ScanAge,
-        fallbacks::Fallbacks,
-        leftovers::{Leftover, LeftoverMap},
-        lineage::Lineage,
-        proposals::Proposal,
-        reliance,
-        results::wording,
-        rule_versions::Regression,
-        shown_text,
-    },
-    workspace::project,
+    Approvals, Audience, Eligibility, Library, Recipients,
+    backlogs::Backlog,
+    danger::held_words,
+    examples::corrected::ScanAge,
+    fallbacks::Fallbacks,
+    leftovers::{Leftover, LeftoverMap},
+    lineage::Lineage,
+    proposals::Proposal,
+    reliance,
+    results::wording,
+    rule_versions::Regression,
+    shown_text,
 };
 
 const PARTIAL_SCAN: Duration = Duration::from_millis(100);
 
-pub(crate) struct Review {
-    pub(crate) banks: Arc<Banks>,
-    pub(crate) approvals: Approvals,
-    pub(crate) library: Library,
-    pub(crate) conflicts: Arc<Conflicts>,
-    pub(crate) lineage: Arc<Lineage>,
+pub struct Review {
+    pub banks: Arc<Banks>,
+    pub approvals: Approvals,
+    pub library: Library,
+    pub conflicts: Arc<Conflicts>,
+    pub lineage: Arc<Lineage>,
 }
 
 /// The stored lessons in one bank's queue. Each counts once, under the first kind that applies.
 #[derive(Default)]
-pub(crate) struct QueueCounts {
+pub struct QueueCounts {
     pub held: u64,
     pub proposed: u64,
     pub worse: u64,

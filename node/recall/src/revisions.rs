@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use folklore_api::ApiResult;
+use folklore_privacy::redacted;
 use folklore_protocol::{
     BankId, Claim, Evidence, Lesson, LessonDraft, LessonId, LessonKind, Record,
     rulebook::{Change, RuleId},
@@ -16,12 +18,11 @@ use super::{
     retraction::is_removal,
     rules::{evidence_in, restored_from},
 };
-use crate::{api::ApiResult, privacy::sanitize::redacted};
 
 /// The body with a person's reason for ending `version`, and its claim. `None` if the reason is empty.
 ///
 /// Like a pooled case it passes for an example without support, so every release stores it and none gives or lists it.
-pub(crate) fn reason_body(version: &LessonId, reason: &str) -> Option<(Claim, Lesson)> {
+pub fn reason_body(version: &LessonId, reason: &str) -> Option<(Claim, Lesson)> {
     let mut draft = LessonDraft {
         kind: LessonKind::Strategy,
         title: "The reason for removing a rule".into(),

@@ -1,16 +1,16 @@
 //! The [rivals](folklore_protocol::History) that must come with a lesson, because they correct the same one.
 
+use folklore_api::Rival;
 use folklore_protocol::LessonId;
 
 use super::{Candidate, Eligibility, conflicts::has_same_advice, redacted};
-use crate::api::Rival;
 
 /// The rivals that come with one lesson.
 const MAX_RIVALS: usize = 4;
 
 impl Eligibility<'_> {
     /// The rivals of a lesson that the audience may be given, apart from those with its own advice.
-    pub fn rivals(&self, Candidate { lesson, bank, .. }: &Candidate) -> Vec<Candidate> {
+    pub(crate) fn rivals(&self, Candidate { lesson, bank, .. }: &Candidate) -> Vec<Candidate> {
         let mut rivals: Vec<Candidate> = Vec::new();
         for rival in
             self.library.catalogue.rivals_among(bank, lesson, &self.remote).iter().filter_map(|id| self.load(id))
@@ -37,7 +37,7 @@ impl Eligibility<'_> {
         self.load(id).map(|it| self.rivals(&it)).unwrap_or_default().into_iter().map(describe).collect()
     }
 
-    pub(super) fn byline(&self, candidate: &Candidate) -> Option<String> {
+    pub(crate) fn byline(&self, candidate: &Candidate) -> Option<String> {
         self.library.byline_of(&self.teaching(candidate)?)
     }
 }

@@ -6,20 +6,20 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_config::{
+    LessonSet,
+    private_files::{FileError, HOOKS_DIR},
+};
+use folklore_pacing::timing;
 use folklore_protocol::{LessonId, results::Series};
 use parking_lot::Mutex;
-
-use crate::{
-    config::private_files::{FileError, HOOKS_DIR, LessonSet},
-    timing,
-};
 
 /// The pause before a suspended routine is tried again. It doubles with each try that fails.
 const FIRST_PAUSE: Duration = Duration::from_mins(15);
 const MAX_DOUBLINGS: u32 = 6;
 
 /// The pauses of the routines that keep failing. A restart resets them, unless a person has ended one.
-pub(super) struct Pauses {
+pub(crate) struct Pauses {
     running: Mutex<HashMap<LessonId, Pause>>,
     /// The [keys](pause_key) of the pauses that a person has ended.
     ended: LessonSet,

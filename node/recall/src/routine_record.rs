@@ -11,31 +11,29 @@
 
 use std::collections::BTreeMap;
 
+use folklore_api::{ApiResult, RoutineRecord, RoutineState, short_id};
 use folklore_protocol::{BankId, Lesson, LessonId, results::Series};
+use folklore_stats::{BankLesson, RunKey};
 use folklore_store::lesson_class::{Classified, LessonMark};
 
 use super::{Library, results::BankView};
-use crate::{
-    api::{ApiResult, RoutineRecord, RoutineState, short_id},
-    stats::run_ledger::{BankLesson, RunKey},
-};
 
 /// A routine keeps failing at a site once it has failed in so many of the site's runs in a row.
 const FAILED_RUNS_TO_SUSPEND: u32 = 3;
 
 /// The id under which the ledger and the bank have a routine's results.
-pub(crate) fn results_key(routine: &LessonId) -> LessonId {
+pub fn results_key(routine: &LessonId) -> LessonId {
     LessonId(blake3::derive_key("folklore 2026 results of a routine v1", &routine.0))
 }
 
 /// The id for the runs that went wrong after they had called the routine with this [`results_key`].
-pub(crate) fn verdicts_key(results: &LessonId) -> LessonId {
+pub fn verdicts_key(results: &LessonId) -> LessonId {
     LessonId(blake3::derive_key("folklore 2026 verdicts on a routine v1", &results.0))
 }
 
 /// A routine that has warned in a run, or whose last call there has failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct FailedRoutine {
+pub struct FailedRoutine {
     /// Its [`results_key`].
     pub key: LessonId,
     /// Whether it has failed in enough of this site's runs to be suspended.
@@ -113,7 +111,7 @@ impl Library {
     }
 
     /// The current routines of a bank that keep failing.
-    pub fn failing_routines(&self, bank: &BankId) -> BTreeMap<LessonId, RoutineRecord> {
+    pub(crate) fn failing_routines(&self, bank: &BankId) -> BTreeMap<LessonId, RoutineRecord> {
         let mut failing = BTreeMap::new();
         for id in self.catalogue.tagged_ids(&[LessonMark::Routine.index_key()]) {
             if let Some(routine) = self.current(bank, &id).filter(|it| it.bank == *bank)

@@ -7,16 +7,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::LessonId;
+use folklore_scope::{Place, environment::environment_of};
 use folklore_store::lesson_class::Classified;
 
 use super::{
     Candidate, CandidateStatus, Danger, Eligibility,
     rules::{CORRECTED_TAG, were_compared},
 };
-use crate::{environment::environment_of, scope::Place};
 
 /// The routines of one place. Agents read the description of each.
-pub(crate) const MAX_ROUTINES: usize = 6;
+pub const MAX_ROUTINES: usize = 6;
 
 /// Why a routine is in the set, the strongest reason first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -30,7 +30,7 @@ enum Preference {
 
 impl Eligibility<'_> {
     /// The writers' routines among a playbook's `parts` that the working set leaves out.
-    pub(super) fn spare_routines(&self, parts: &[Candidate]) -> BTreeSet<LessonId> {
+    pub(crate) fn spare_routines(&self, parts: &[Candidate]) -> BTreeSet<LessonId> {
         let mut by_place = BTreeMap::<_, Vec<&Candidate>>::new();
         for routine in parts.iter().filter(|it| it.lesson.class().is_routine() && it.is_rule()) {
             let tags = &routine.lesson.tags;

@@ -1,24 +1,21 @@
-//! Decides who is given a [routine](crate::scripts::routine), and which versions a script may run.
+//! Decides who is given a routine, and which versions a script may run.
 //!
 //! A routine comes only with the other parts of its place, so no search gives it. A script names exact versions, and
 //! may run one that a model has replaced since its run began.
 
 use folklore_protocol::{BankId, Basis, Disclosure, Lesson, LessonId, Record, Standing};
+use folklore_scope::{Host, environment::environment_of};
+use folklore_scripts::routine::{self, call_name};
 use folklore_store::{
     example::agent::may_be_same,
     lesson_class::{Classified, LessonMark},
 };
 
 use super::{Candidate, Eligibility, Library, Seen, authorship::LessonAuthor, kind_of_work::work_tags, redacted};
-use crate::{
-    environment::environment_of,
-    scope::Host,
-    scripts::routine::{self, call_name},
-};
 
 /// Why a call name runs nothing. The model reads it.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Refusal {
+pub enum Refusal {
     #[error("this site has no such routine")]
     Unknown,
     #[error("several routines have this name")]
@@ -53,7 +50,7 @@ impl Library {
 
 impl Eligibility<'_> {
     /// What the audience lacks to be given a routine. `None` for any other lesson.
-    pub(super) fn routine_obstacle(&self, lesson: &Lesson) -> Option<String> {
+    pub(crate) fn routine_obstacle(&self, lesson: &Lesson) -> Option<String> {
         if !lesson.class().is_routine() {
             return None;
         }
@@ -103,7 +100,7 @@ impl Eligibility<'_> {
     }
 
     /// Whether the conversation has the same code under another id, such as a public copy's.
-    pub(super) fn was_given_copy_of(&self, routine: &Lesson) -> bool {
+    pub(crate) fn was_given_copy_of(&self, routine: &Lesson) -> bool {
         let injected = self.audience.seen.iter().filter(|(_, seen)| **seen == Seen::Injected);
         let mut lessons = injected.filter_map(|(key, _)| self.library.catalogue.lesson(&key.parse().ok()?).ok()?);
         lessons.any(|given| routine::is_copy(&given, routine) && self.load(&given.id()).is_some())

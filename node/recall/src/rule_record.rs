@@ -8,10 +8,12 @@ use std::{
     sync::Arc,
 };
 
+use folklore_api::ApiResult;
 use folklore_protocol::{
     AuthorId, BankId, LessonId,
     results::{LessonResults, PassRate},
 };
+use folklore_stats::BankLesson;
 use folklore_store::lesson_class::{Classified, LessonMark};
 
 use super::{
@@ -22,7 +24,6 @@ use super::{
         compared_versions, find_regression,
     },
 };
-use crate::{api::ApiResult, stats::run_ledger::BankLesson};
 
 /// Which of this node's own runs are read.
 #[derive(Clone, Copy, PartialEq, Eq)]

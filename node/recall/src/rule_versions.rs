@@ -1,4 +1,4 @@
-//! What the results of a rule's versions say together. [`rule_record`](super::rule_record) reads them from a bank.
+//! What the results of a rule's versions say together. [`rule_record`](crate::rule_record) reads them from a bank.
 
 mod ancestry;
 mod judgement;
@@ -7,23 +7,23 @@ mod simulations;
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use folklore_api::short_id;
 use folklore_protocol::{BankId, LessonId, results::PassRate};
 use folklore_store::memo::Memo;
 
 pub(crate) use self::judgement::EarlierRuns;
-pub(super) use self::{
+pub(crate) use self::{
     ancestry::{Ancestry, Version},
     judgement::{OPENING_RUNS, SiteRates, VersionResults, compared_versions, find_regression},
 };
-use crate::api::short_id;
 
 const MAX_CACHED_RULES: usize = 4_096;
 const MAX_CACHED_BANKS: usize = 64;
 
 /// A bank with the number of its records, which determines what they say.
-pub(super) type BankState = (BankId, usize);
+pub(crate) type BankState = (BankId, usize);
 
-pub(super) struct RecordCache {
+pub(crate) struct RecordCache {
     /// A rule's ancestry changes only if it gains an earlier version, so their number is part of the key.
     pub ancestries: Memo<(BankId, LessonId, usize), Arc<Ancestry>>,
     pub earlier_runs: Memo<(BankState, LessonId), Arc<EarlierRuns>>,
@@ -42,18 +42,18 @@ impl Default for RecordCache {
 
 /// A rule whose runs have passed clearly less often since an earlier version was replaced.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Regression {
+pub struct Regression {
     /// That earlier version.
     pub better: LessonId,
     /// The runs with it, at the sites that have had both.
-    pub before: PassRate,
+    pub(crate) before: PassRate,
     /// The runs with the later versions at those sites.
-    pub since: PassRate,
+    pub(crate) since: PassRate,
 }
 
 impl Regression {
     /// Its name among the findings of `review`.
-    pub const FINDING: &str = "worse";
+    pub(crate) const FINDING: &str = "worse";
 
     pub fn rates(&self) -> String {
         let Self { before, since, .. } = self;
@@ -64,7 +64,7 @@ impl Regression {
     }
 
     /// A clause, like the other reasons of `review`.
-    pub fn reason(&self) -> String {
+    pub(crate) fn reason(&self) -> String {
         format!("it does worse than its earlier version {}: {}", short_id(&self.better.to_string()), self.rates())
     }
 
@@ -74,7 +74,7 @@ impl Regression {
         format!("It does worse than its earlier version {}: {}. {}", short_id(&better), self.rates(), self.remedy(rule))
     }
 
-    pub fn remedy(&self, rule: &LessonId) -> String {
+    pub(crate) fn remedy(&self, rule: &LessonId) -> String {
         format!(
             "Go back with `folklore edit {} --restore`. If the policy has changed since, correct it with \
              `folklore edit {}`.",

@@ -3,69 +3,71 @@
 //! A rule is an ordinary lesson with a mark, so a node of any release gives it to agents. The tags here are
 //! stored in signed records. Never edit them.
 
+use folklore_banks::Shards;
 use folklore_fixes::tags::Tags;
+use folklore_privacy::is_automatic;
 use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonId, Record, State};
+use folklore_scope::PLACED_TAG;
 use folklore_store::{example::agent::may_be_same, lesson_class::Classified};
 
 use super::{
     Candidate, Library, Recipients,
     results::{TIDY_AUTHOR, may_be_persons_word},
 };
-use crate::{banks::shards::Shards, privacy::sanitize::is_automatic, scope::PLACED_TAG};
 
 /// The name of the writer's track for playbooks. The run log stores it.
-pub(crate) const PLAYBOOK_TRACK: &str = "playbook";
+pub const PLAYBOOK_TRACK: &str = "playbook";
 /// Marks a rule that replaces several.
-pub(crate) const MERGED_TAG: &str = "merged";
+pub const MERGED_TAG: &str = "merged";
 /// Marks a rule whose site disputes another site's version.
-pub(crate) const DISAGREEMENT_TAG: &str = "sites-disagree";
+pub const DISAGREEMENT_TAG: &str = "sites-disagree";
 /// Marks a version that a correction in words has led to. Its predecessors' results do not speak against it.
-pub(crate) const CORRECTED_TAG: &str = "corrected";
+pub const CORRECTED_TAG: &str = "corrected";
 /// Marks a later version of either side in such a dispute.
-pub(crate) const REVISED_IN_DISPUTE_TAG: &str = "revised-in-dispute";
+pub const REVISED_IN_DISPUTE_TAG: &str = "revised-in-dispute";
 const RECOVERED_PREFIX: &str = "recovered:";
 /// Counts how often in a row a rule's sites have undone each other's change.
 const REVERSALS_PREFIX: &str = "reversals:";
 /// Marks the evidence of a copy with which a person has gone back to an earlier version.
-pub(crate) const RESTORED: &str = "restored";
+pub const RESTORED: &str = "restored";
 /// Numbers the restored copies of one version, because a rewrite must show which of them its writer had read.
-pub(crate) const COPY_PREFIX: &str = "restored:";
+pub const COPY_PREFIX: &str = "restored:";
 
 /// The writer's track that a rule is on. Rules on different tracks are never merged.
-pub(crate) fn track_of(rule: &Lesson) -> Option<&'static str> {
+pub fn track_of(rule: &Lesson) -> Option<&'static str> {
     rule.class().is_playbook_part().then_some(PLAYBOOK_TRACK)
 }
 
 /// Whether a lesson is one of an agent's own parts, which the agent with the tags `work` never gets.
-pub(crate) fn is_in_other_playbook(lesson: &Lesson, work: &[String]) -> bool {
+pub fn is_in_other_playbook(lesson: &Lesson, work: &[String]) -> bool {
     lesson.class().is_playbook_part() && !lesson.tags.has(PLACED_TAG) && !may_be_same(work, &lesson.tags)
 }
 
 /// A list's line without its indentation, and without its bullet or number.
-pub(crate) fn line_body(line: &str) -> &str {
+pub fn line_body(line: &str) -> &str {
     let marker = regex::regex!(r"^\s*(?:(?:[-*•]|[0-9]+[.)]|(?i:step) [0-9]+[.:)])\s+)?");
     line[marker.find(line).map_or(0, |found| found.end())..].trim_end()
 }
 
-pub(crate) fn copy_tag(number: u32) -> String {
+pub fn copy_tag(number: u32) -> String {
     format!("{COPY_PREFIX}{number}")
 }
 
-pub(crate) fn reversals_tag(count: u32) -> String {
+pub fn reversals_tag(count: u32) -> String {
     format!("{REVERSALS_PREFIX}{count}")
 }
 
-pub(crate) fn reversals_of(rule: &Lesson) -> u32 {
+pub fn reversals_of(rule: &Lesson) -> u32 {
     rule.tags.iter().find_map(|tag| tag.strip_prefix(REVERSALS_PREFIX)?.parse().ok()).unwrap_or(0)
 }
 
-pub(crate) fn is_dispute_tag(tag: &str) -> bool {
+pub fn is_dispute_tag(tag: &str) -> bool {
     tag == DISAGREEMENT_TAG || tag == REVISED_IN_DISPUTE_TAG || tag.starts_with(REVERSALS_PREFIX)
 }
 
 /// The version that a lesson restores, by its first evidence. A tag would not do, because a site that was away gets
 /// no text of a copy that has been rewritten since.
-pub(crate) fn restored_from(evidence: &Evidence) -> Option<LessonId> {
+pub fn restored_from(evidence: &Evidence) -> Option<LessonId> {
     match evidence.injected[..] {
         [original] if evidence.induced_by == RESTORED || evidence.judged_by == RESTORED => Some(original),
         _ => None,
@@ -73,30 +75,30 @@ pub(crate) fn restored_from(evidence: &Evidence) -> Option<LessonId> {
 }
 
 /// Whether a version was written without a person's word.
-pub(crate) fn is_writers(evidence: &Evidence) -> bool {
+pub fn is_writers(evidence: &Evidence) -> bool {
     is_automatic(evidence) && evidence.induced_by != TIDY_AUTHOR
 }
 
-pub(crate) fn evidence_in(record: &Record) -> Option<&Evidence> {
+pub fn evidence_in(record: &Record) -> Option<&Evidence> {
     if let Claim::Taught { evidence, .. } = record.claim() { Some(evidence) } else { None }
 }
 
 /// When the lesson with these records was first taught, by its author's clock.
-pub(crate) fn written_ms(records: &[Record]) -> Option<u64> {
+pub fn written_ms(records: &[Record]) -> Option<u64> {
     records.iter().filter(|it| it.claim().body().is_some()).map(|it| it.fields().at_ms).min()
 }
 
 /// An erased id is never stored again, so a rule that is learned again in the same words needs another.
-pub(crate) fn relearned_tag(loss_ms: u64) -> String {
+pub fn relearned_tag(loss_ms: u64) -> String {
     format!("relearned:{}", letters_of(loss_ms))
 }
 
 /// Takes the place of [`relearned_tag`] in a rule that was written from a lost rule's runs, and not for a new grade.
-pub(crate) fn recovered_tag(loss_ms: u64) -> String {
+pub fn recovered_tag(loss_ms: u64) -> String {
     format!("{RECOVERED_PREFIX}{}", letters_of(loss_ms))
 }
 
-pub(crate) fn is_recovered(rule: &Lesson) -> bool {
+pub fn is_recovered(rule: &Lesson) -> bool {
     rule.tags.iter().any(|tag| tag.starts_with(RECOVERED_PREFIX))
 }
 
@@ -106,7 +108,7 @@ fn letters_of(loss_ms: u64) -> String {
 }
 
 /// Whether the writer of one rule has read the other, and kept both. Its evidence lists what it was shown.
-pub(crate) fn were_compared(one: &Candidate, other: &Candidate) -> bool {
+pub fn were_compared(one: &Candidate, other: &Candidate) -> bool {
     let has_seen = |rule: &Candidate, seen: &Candidate| {
         rule.standing.evidence.iter().any(|it| it.injected.contains(&seen.lesson.id()))
     };
@@ -115,7 +117,7 @@ pub(crate) fn were_compared(one: &Candidate, other: &Candidate) -> bool {
 }
 
 /// Whether a person has gone back to both rules, as when splitting a merge, and so wants them apart.
-pub(crate) fn are_both_restored(one: &Candidate, other: &Candidate) -> bool {
+pub fn are_both_restored(one: &Candidate, other: &Candidate) -> bool {
     [one, other].iter().all(|rule| rule.standing.evidence.iter().any(|it| it.induced_by == RESTORED))
 }
 
@@ -158,7 +160,7 @@ impl Library {
     }
 
     /// Whether a side of a lesson's dispute has been rewritten since it began, so that a merge may end it.
-    pub(crate) fn may_now_agree(&self, bank: &BankId, id: &LessonId) -> bool {
+    pub fn may_now_agree(&self, bank: &BankId, id: &LessonId) -> bool {
         self.is_among_rivals_with(REVISED_IN_DISPUTE_TAG, bank, id)
     }
 

@@ -5,10 +5,9 @@ use std::{
     sync::Arc,
 };
 
+use folklore_scope::Host;
 use folklore_store::memo::Memo;
 use parking_lot::Mutex;
-
-use crate::scope::Host;
 
 const MAX_AGENTS: usize = 1_024;
 /// The runs of an agent that are counted, and the forms of hosts that are kept of each.
@@ -20,7 +19,7 @@ const MIN_COUNTED_RUNS: usize = 4;
 /// The hosts of an agent's runs by the runs' ids, the latest last.
 type Visits = VecDeque<(String, BTreeSet<Host>)>;
 
-pub(crate) struct RunPlaces {
+pub struct RunPlaces {
     visits: Memo<String, Arc<Mutex<Visits>>>,
 }
 
@@ -64,6 +63,6 @@ impl RunPlaces {
 }
 
 /// Whether a host is usual if `visits` of `runs` went there. An agent that divides its work between two hosts has none.
-pub(crate) fn is_usual(visits: usize, runs: usize) -> bool {
+pub fn is_usual(visits: usize, runs: usize) -> bool {
     visits > 0 && 4 * visits >= 3 * runs
 }

@@ -1,12 +1,16 @@
-//! Applies lessons' [scopes](crate::scope) to an audience: its system, its team, its packages, its tools and its files.
+//! Applies lessons' scopes to an audience: its system, its team, its packages, its tools and its files.
 
 use std::collections::BTreeSet;
 
+use folklore_api::SetAsideReason;
 use folklore_fixes::{
     lesson_text::leading_code,
     tags::{RECOVERY, Tags},
 };
 use folklore_protocol::Lesson;
+use folklore_scope::{
+    Place, Scope, TEAM_TAG, environment::environment_of, exception_tag, exception_tags, os_of, package_of,
+};
 use folklore_store::{lesson_class::Classified, sameness::identity};
 
 use super::{
@@ -15,19 +19,13 @@ use super::{
     kind_of_work::{Fit, tagged_tools, tool_tags, work_tags},
     rules::is_in_other_playbook,
 };
-use crate::{
-    api::SetAsideReason,
-    environment::environment_of,
-    packages::package_of,
-    scope::{Place, Scope, TEAM_TAG, exception_tag, exception_tags, os_of},
-};
 
 /// The exceptions that come with one lesson.
 const MAX_EXCEPTIONS: usize = 4;
 
 impl Eligibility<'_> {
     /// Why a lesson does not hold for the audience: it is for another system or team, or an exception replaces it here.
-    pub(super) fn scope_obstacle(&self, lesson: &Lesson) -> Option<(SetAsideReason, String)> {
+    pub(crate) fn scope_obstacle(&self, lesson: &Lesson) -> Option<(SetAsideReason, String)> {
         if let Some(detail) = self.other_scope(lesson).or_else(|| self.other_place(lesson)) {
             return Some((SetAsideReason::OutOfScope, detail));
         }
@@ -40,7 +38,7 @@ impl Eligibility<'_> {
     }
 
     /// The lessons that replace `lesson`, or an earlier version, within their own scopes. They always come with it.
-    pub(super) fn exceptions(&self, lesson: &Lesson) -> Vec<Candidate> {
+    pub(crate) fn exceptions(&self, lesson: &Lesson) -> Vec<Candidate> {
         let mut ids = BTreeSet::new();
         let found = exception_tags(lesson).into_iter().flat_map(|tag| self.exceptions_tagged(&tag));
         found.filter(|it| ids.insert(it.lesson.id())).take(MAX_EXCEPTIONS).collect()
@@ -57,13 +55,13 @@ impl Eligibility<'_> {
     }
 
     /// False for a lesson about another agent's tools or kind of work.
-    pub(super) fn is_for_agent(&self, lesson: &Lesson) -> bool {
+    pub(crate) fn is_for_agent(&self, lesson: &Lesson) -> bool {
         self.has_tool_of(lesson) && self.fit(lesson) != Fit::Other
     }
 
     /// Agents of different kinds may share tools, and then the lessons about those. Where no prompt or tool was ever
     /// sent, a project stands for one kind of work.
-    pub(super) fn fit(&self, lesson: &Lesson) -> Fit {
+    pub(crate) fn fit(&self, lesson: &Lesson) -> Fit {
         let named = tagged_tools(&lesson.tags);
         let is_untagged = self.audience.work.is_empty() && work_tags(&lesson.tags).next().is_none();
         match Fit::of(&self.audience.work, &lesson.tags) {
@@ -78,7 +76,7 @@ impl Eligibility<'_> {
     }
 
     /// False for a lesson that is only about tools or programs that the agent cannot call.
-    pub(super) fn has_tool_of(&self, lesson: &Lesson) -> bool {
+    pub(crate) fn has_tool_of(&self, lesson: &Lesson) -> bool {
         if self.audience.tools.is_empty() {
             return true;
         }
@@ -94,7 +92,7 @@ impl Eligibility<'_> {
     }
 
     /// False for a fix that says to call a tool which the agent lacks.
-    pub(super) fn can_follow(&self, lesson: &Lesson) -> bool {
+    pub(crate) fn can_follow(&self, lesson: &Lesson) -> bool {
         self.audience.tools.is_empty()
             || ExtractedFix::of(lesson).is_none_or(|fix| fix.called_tools().iter().all(|tool| self.has_tool(tool)))
     }
@@ -142,7 +140,7 @@ impl Eligibility<'_> {
     }
 
     /// The environment that a lesson is for, unless that is the shared one or the audience's.
-    pub(super) fn other_environment<'l>(&self, lesson: &'l Lesson) -> Option<&'l str> {
+    pub(crate) fn other_environment<'l>(&self, lesson: &'l Lesson) -> Option<&'l str> {
         let environment = environment_of(&lesson.tags)?;
         (!self.spans_environments && self.audience.environment() != Some(environment)).then_some(environment)
     }

@@ -5,57 +5,55 @@ use std::{
     time::Duration,
 };
 
+use folklore_api::{Reliance, add_remark};
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Lesson, LessonDraft, LessonId, Standing};
+use folklore_scope::{PATHS_TAG, PathPattern, Reach, Scope};
+use folklore_scripts::routine;
 use folklore_store::{
     lesson_class::Classified,
     sameness::{Profile, identity},
 };
+use folklore_workspace::{Anchor, anchors, named_in};
 
 use super::{compact, danger::Danger, shown::redacted};
-use crate::{
-    api::{Reliance, text::add_remark},
-    scope::{PATHS_TAG, PathPattern, Reach, Scope},
-    scripts::routine,
-    workspace::project::{Anchor, anchors},
-};
 
 /// The default size of a block in characters.
-pub(crate) const BUDGET: usize = 2 * compact::DEFAULT_BUDGET;
+pub const BUDGET: usize = 2 * compact::DEFAULT_BUDGET;
 
 /// A lesson from a trusted source.
 #[derive(Clone)]
-pub(crate) struct Candidate {
+pub struct Candidate {
     pub lesson: Lesson,
     pub bank: BankId,
     pub standing: Standing,
 }
 
 #[derive(Default)]
-pub(crate) struct Selection {
+pub struct Selection {
     pub injected: Vec<Candidate>,
     /// Lessons that would have been injected if a person had approved them.
     pub held: Vec<(Candidate, Danger)>,
     /// Lessons that would have been injected if their results had not stopped them.
     pub stopped: Vec<Candidate>,
     /// The injected lessons that a trial may withhold.
-    pub in_trials: BTreeSet<LessonId>,
+    pub(crate) in_trials: BTreeSet<LessonId>,
     /// The injected rules that came only because all of the agent's rules fit. The run's grade does not count for them.
-    pub unrelated: BTreeSet<LessonId>,
-    /// The lessons that all runs of the agent get, if it has a [fixed part](super::fixed_part). The first have priority.
+    pub(crate) unrelated: BTreeSet<LessonId>,
+    /// The lessons that all runs of the agent get, if it has a [fixed part](crate::fixed_part). The first have priority.
     pub fixed: Vec<LessonId>,
     /// The lessons that a search has found, but that the conversation has already.
-    pub found_again: BTreeSet<LessonId>,
+    pub(crate) found_again: BTreeSet<LessonId>,
     /// How far to rely on each injected lesson.
-    pub reliance: BTreeMap<LessonId, Reliance>,
+    pub(crate) reliance: BTreeMap<LessonId, Reliance>,
     /// The phrase of each injected lesson that a phrase brought up.
     pub phrases: BTreeMap<LessonId, String>,
     /// Whether the lessons were found by the search at a prompt, a command or a plan item.
     pub is_by_similarity: bool,
     /// The note that comes before each injected lesson that disagrees with another.
-    pub conflicts: BTreeMap<LessonId, String>,
+    pub(crate) conflicts: BTreeMap<LessonId, String>,
     /// The age of each injected lesson, by its author's clock.
-    pub ages: BTreeMap<LessonId, Duration>,
+    pub(crate) ages: BTreeMap<LessonId, Duration>,
     /// The tags of the project in whose repository the reader works, if any.
     pub projects: Vec<String>,
     /// The packages whose lessons would be considered if the project used them.
@@ -87,13 +85,13 @@ impl Selection {
     }
 
     /// Whether an injected, a held or a stopped lesson has this [`identity`].
-    pub(super) fn has_identity(&self, key: &str) -> bool {
+    pub(crate) fn has_identity(&self, key: &str) -> bool {
         let held = self.held.iter().map(|(candidate, _)| candidate);
         self.injected.iter().chain(held).chain(&self.stopped).any(|other| identity(&other.lesson) == key)
     }
 
     /// Whether an injected lesson says all that `lesson` does.
-    pub(super) fn has_advice_of(&self, lesson: &Lesson) -> bool {
+    pub(crate) fn has_advice_of(&self, lesson: &Lesson) -> bool {
         if lesson.class().is_routine() {
             return self.injected.iter().any(|other| routine::is_copy(&other.lesson, lesson));
         }
@@ -104,7 +102,7 @@ impl Selection {
     }
 
     /// Whether an injected lesson is about the same error, or gives the same advice.
-    pub(super) fn covers(&self, lesson: &Lesson) -> bool {
+    pub(crate) fn covers(&self, lesson: &Lesson) -> bool {
         let profile = Profile::of(lesson);
         self.injected.iter().any(|other| {
             let shares_error = lesson.tags.errors().any(|tag| other.lesson.tags.has(tag));
@@ -113,7 +111,7 @@ impl Selection {
     }
 
     /// Renders the block for the model and drops the lessons that do not fit.
-    pub fn render(&mut self, budget: usize) -> Option<String> {
+    pub(crate) fn render(&mut self, budget: usize) -> Option<String> {
         let candidates = std::mem::take(&mut self.injected);
         let view = |Candidate { lesson, .. }: &Candidate| {
             let mut view = redacted(lesson);
@@ -153,10 +151,10 @@ impl Selection {
 }
 
 /// A lesson's encoded anchors in the project with these tags, apart from those that redaction hides from its readers.
-pub(crate) fn shown_anchors(lesson: &Lesson, standing: &Standing, projects: &[String]) -> Vec<String> {
+pub fn shown_anchors(lesson: &Lesson, standing: &Standing, projects: &[String]) -> Vec<String> {
     let mut recorded = anchors::recorded(lesson, &standing.evidence, projects);
     if !recorded.is_empty() {
-        let visible = anchors::named_in(&redacted(lesson).content);
+        let visible = named_in(&redacted(lesson).content);
         recorded.retain(|anchor| visible.contains(anchor));
     }
     if lesson.tags.has(PATHS_TAG) {
@@ -166,7 +164,7 @@ pub(crate) fn shown_anchors(lesson: &Lesson, standing: &Standing, projects: &[St
 }
 
 /// The files and folders that a lesson is limited to, if it is only for the project with these tags.
-pub(crate) fn scope_anchors(lesson: &LessonDraft, projects: &[String]) -> Vec<Anchor> {
+pub fn scope_anchors(lesson: &LessonDraft, projects: &[String]) -> Vec<Anchor> {
     let scope = Scope::of(lesson);
     if scope.reach != Reach::Project || !projects.iter().any(|tag| lesson.tags.has(tag)) {
         return Vec::new();

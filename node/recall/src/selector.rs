@@ -1,11 +1,12 @@
 //! Collects what the searches find into one [`Selection`].
 //!
-//! The searches are in the [matcher](super::matcher), the [briefing](super::briefing) and [`super::closest`]. Each
-//! hands its candidates to [`Selector::take`], which selects those that are [eligible](super::eligibility).
+//! The searches are in the [matcher](crate::matcher), the [briefing](crate::briefing) and [`crate::closest`]. Each
+//! hands its candidates to [`Selector::take`], which selects those that are [eligible](crate::eligibility).
 
 use std::collections::BTreeMap;
 
 use folklore_protocol::{BankId, Lesson, LessonId, RankedLesson};
+use folklore_stats::ErrorHistory;
 use folklore_store::{lesson_class::Classified, sameness::identity};
 
 use super::{
@@ -17,21 +18,20 @@ use super::{
     selection::{Candidate, Selection},
     state::SelectionState,
 };
-use crate::stats::errors::ErrorHistory;
 
 /// Searches for the lessons that one audience needs, and builds one [`Selection`] of them.
-pub(crate) struct Selector<'a> {
+pub struct Selector<'a> {
     pub eligibility: Eligibility<'a>,
-    pub(super) library: &'a Library,
+    pub(crate) library: &'a Library,
     /// Knows the lessons that are bound to errors.
-    pub(super) history: &'a ErrorHistory,
+    pub(crate) history: &'a ErrorHistory,
     /// Knows how lessons have been used.
-    pub(super) state: &'a SelectionState,
+    pub(crate) state: &'a SelectionState,
     /// The order in which the holders of query-only banks rank their lessons for the briefing.
-    pub(super) remote_rankings: BTreeMap<BankId, Vec<RankedLesson>>,
-    pub(super) selection: Selection,
+    pub(crate) remote_rankings: BTreeMap<BankId, Vec<RankedLesson>>,
+    pub(crate) selection: Selection,
     /// The part of a step in which the phrases of a package's lesson count. `None` if all text counts.
-    pub(super) used_text: Option<String>,
+    pub(crate) used_text: Option<String>,
 }
 
 impl<'a> Selector<'a> {
@@ -57,7 +57,7 @@ impl<'a> Selector<'a> {
     }
 
     /// Adds what a block says about each selected lesson, besides its text.
-    pub(super) fn annotate(&mut self) {
+    pub(crate) fn annotate(&mut self) {
         self.mark_conflicts();
         self.note_freshness();
         self.note_reliance();
@@ -66,18 +66,18 @@ impl<'a> Selector<'a> {
     }
 
     /// How a lesson has been used on this node.
-    pub(super) fn counts(&self, candidate: &Candidate) -> Counts {
+    pub(crate) fn counts(&self, candidate: &Candidate) -> Counts {
         self.state.lesson_use.of(candidate)
     }
 
     /// Whether the conversation has neither this lesson nor its advice, counting what is already selected.
-    pub(super) fn is_new(&self, lesson: &Lesson) -> bool {
+    pub(crate) fn is_new(&self, lesson: &Lesson) -> bool {
         !self.eligibility.was_given(lesson) && !self.selection.has_advice_of(lesson)
     }
 
     /// Selects the first `count` eligible candidates that add to the selection, and returns how many there were. Up to
     /// `count` held ones are noted, so that the user can be told.
-    pub(super) fn take(&mut self, candidates: Vec<Candidate>, count: usize) -> usize {
+    pub(crate) fn take(&mut self, candidates: Vec<Candidate>, count: usize) -> usize {
         let mut injected = 0;
         let mut held = 0;
         for candidate in candidates {
@@ -118,7 +118,7 @@ impl<'a> Selector<'a> {
     }
 
     /// Makes all that is selected so far the [fixed](Selection::fixed) lessons.
-    pub(super) fn fix_selected(&mut self) {
+    pub(crate) fn fix_selected(&mut self) {
         self.selection.fixed = self.selection.injected.iter().map(|it| it.lesson.id()).collect();
     }
 
@@ -141,7 +141,7 @@ impl<'a> Selector<'a> {
     }
 
     /// Notes the selected lessons that a trial may withhold.
-    pub(super) fn note_trials(&mut self) {
+    pub(crate) fn note_trials(&mut self) {
         let is_in_trial =
             |it: &&Candidate| self.library.runs_trials(&it.bank) && !self.library.is_exempt(it, Recipients::ThisNode);
         let in_trials = self.selection.injected.iter().filter(is_in_trial).map(|it| it.lesson.id());

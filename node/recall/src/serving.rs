@@ -5,10 +5,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_api::ReportCounts;
+use folklore_banks::Adviser;
 use folklore_fixes::tags::{ALL_PROJECTS, RECOVERY, TRIGGERS};
+use folklore_privacy::SharedImports;
 use folklore_protocol::{
     BankId, LessonId, RankedLesson, Record, RecordId, Search, SearchHits, results::BankResults, rulebook::Revision,
 };
+use folklore_scope::{PATHS_TAG, TEAM_TAG};
 use folklore_store::{
     catalogue::{Catalogue, QueryOptions},
     lesson_class::Classified,
@@ -24,12 +28,6 @@ use super::{
     ranking::{Rankings, Section},
     tag_cache::{CANDIDATES, TagCache},
 };
-use crate::{
-    api::ReportCounts,
-    banks::engine::Adviser,
-    privacy::run_policy::SharedImports,
-    scope::{PATHS_TAG, TEAM_TAG},
-};
 
 /// The pins of a project whose lessons lead an answer. No more would fit in a briefing.
 const MAX_PINS: usize = 16;
@@ -44,7 +42,7 @@ const FRAMING_BYTES: usize = 2;
 ///
 /// Approvals and a bank's switches are left out. A holder could replay one that has ended, and so release a dangerous
 /// lesson or relax redaction. The switch for examples is kept, because a holder gets the member's tasks anyway.
-pub(super) fn keep_context<'a>(
+pub(crate) fn keep_context<'a>(
     catalogue: &Catalogue,
     bank: &BankId,
     records: impl Iterator<Item = &'a Record>,
@@ -88,7 +86,7 @@ impl Context {
 }
 
 /// Answers the searches of other nodes.
-pub(crate) struct Holder {
+pub struct Holder {
     library: Library,
     approvals: Approvals,
     rankings: Rankings,

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use folklore_api::SetAsideReason;
+use folklore_banks::is_within;
 use folklore_protocol::{BankId, Lesson, LessonId, State};
+use folklore_scope::package_of;
 use folklore_store::phrases::Haystack;
 
 use super::{Eligibility, reliance};
-use crate::{api::SetAsideReason, banks::shards::is_within, packages::package_of};
 
 /// The lessons that are examined, so that a large project does not make `why` slow.
 const MAX_EXAMINED: usize = 2_000;

@@ -14,7 +14,7 @@ use super::triggers;
 const MAX_SCANNED_LESSONS: usize = 4_096;
 
 /// A lesson as it is shown. A peer's lesson may hold personal data that this node would have removed.
-pub(crate) fn redacted(lesson: &Lesson) -> LessonDraft {
+pub fn redacted(lesson: &Lesson) -> LessonDraft {
     // Nearly every lesson is clean, and each briefing shows the same ones.
     static IS_CLEAN: LazyLock<Memo<LessonId, bool>> = LazyLock::new(|| Memo::new(MAX_SCANNED_LESSONS));
     let scan = || {
@@ -32,7 +32,7 @@ pub(crate) fn redacted(lesson: &Lesson) -> LessonDraft {
 }
 
 /// All the text of a lesson that an agent may be given, without a title that only repeats it.
-pub(crate) fn shown_text(lesson: &Lesson) -> String {
+pub fn shown_text(lesson: &Lesson) -> String {
     let mut view = redacted(lesson);
     // The title of a lesson in plain text is the start of its content.
     let words = view.content.split_whitespace().collect::<Vec<_>>().join(" ");
@@ -44,7 +44,7 @@ pub(crate) fn shown_text(lesson: &Lesson) -> String {
 
 /// Agents are not shown the trigger phrases, which quote errors and commands that the lesson may warn of.
 /// A routine's text has its code, which agents run without reading it.
-pub(crate) fn given_text(lesson: &LessonDraft) -> String {
+pub fn given_text(lesson: &LessonDraft) -> String {
     if lesson.class().is_routine() {
         return format!("{}\n{}\n\n{}", lesson.title, lesson.task, lesson.content);
     }

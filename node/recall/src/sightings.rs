@@ -5,6 +5,7 @@
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
+use folklore_privacy::redacted;
 use folklore_protocol::{BankId, LessonId, canonical};
 use folklore_store::{
     run::one_line,
@@ -14,8 +15,6 @@ use folklore_store::{
     },
 };
 use parking_lot::{Mutex, MutexGuard};
-
-use crate::privacy::sanitize::redacted;
 
 /// Lessons ranked per project. One that drops out keeps its count and can return at its next sighting.
 const MAX_RANKED: usize = 256;
@@ -28,26 +27,26 @@ const CONFIRMING_TASKS: usize = 3;
 
 type ShortHash = [u8; 8];
 /// Lessons and their run counts, most seen first, then most recently seen.
-type Ranking = Vec<(LessonId, u32)>;
+pub type Ranking = Vec<(LessonId, u32)>;
 /// The number of distinct runs, and hashes of the latest ones.
 type Counter = (u32, Vec<ShortHash>);
 /// Uncertain fixes with a task that showed each, newest first.
 type Waiting = Vec<(ShortHash, ShortHash)>;
 
-pub(crate) struct LessonSightings {
+pub struct LessonSightings {
     store: Store,
     lock: Mutex<()>,
 }
 
 /// Uncommitted changes to the counts. Only one exists at a time; drop it after committing its settings.
-pub(crate) struct Update<'a> {
+pub struct Update<'a> {
     store: &'a Store,
     changed: BTreeMap<String, Vec<u8>>,
     _exclusive: MutexGuard<'a, ()>,
 }
 
 impl LessonSightings {
-    pub fn new(store: Store) -> Self {
+    pub(crate) fn new(store: Store) -> Self {
         Self { store, lock: Mutex::default() }
     }
 

@@ -5,14 +5,12 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use folklore_banks::local_bank;
 use folklore_fixes::tags::SUPERSEDES_PREFIX;
 use folklore_protocol::{BankId, History, Lesson, LessonId};
+use folklore_scope::personal::{EXCEPTION_TAG, is_exception};
 
 use super::{Candidate, Eligibility, Library, exception_index::SiteExceptions};
-use crate::{
-    banks::engine::local_bank,
-    privacy::personal::{EXCEPTION_TAG, is_exception},
-};
 
 impl Library {
     pub fn site_exceptions(&self) -> Arc<SiteExceptions> {
@@ -95,7 +93,7 @@ impl Library {
 
 impl Eligibility<'_> {
     /// The exception that the audience gets in place of a shared lesson.
-    pub(super) fn site_exception_to(&self, id: &LessonId) -> Option<Candidate> {
+    pub(crate) fn site_exception_to(&self, id: &LessonId) -> Option<Candidate> {
         let is_in_force = |Candidate { lesson, .. }: &Candidate| {
             !self.is_foreign(lesson)
                 && self.is_for_agent(lesson)
@@ -106,7 +104,7 @@ impl Eligibility<'_> {
     }
 
     /// A search that finds a shared rule has found its exception, whose own words and phrases may not match.
-    pub(super) fn or_site_exception(&self, found: Candidate) -> Candidate {
+    pub(crate) fn or_site_exception(&self, found: Candidate) -> Candidate {
         self.site_exception_to(&found.lesson.id()).unwrap_or(found)
     }
 }

@@ -4,9 +4,9 @@ use std::path::Path;
 
 use super::{lesson_use::LessonUse, ranking::Rankings, tag_cache::TagCache};
 
-pub(crate) struct SelectionState {
+pub struct SelectionState {
     pub tagged: TagCache,
-    pub rankings: Rankings,
+    pub(crate) rankings: Rankings,
     pub lesson_use: LessonUse,
 }
 

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use super::library::Library;
 
 /// Lessons that are read per bank and query, before the trust and project rules are applied.
-pub(super) const CANDIDATES: usize = 24;
+pub(crate) const CANDIDATES: usize = 24;
 /// The cache is cleared when it has this many lookups.
 const MAX_LOOKUPS: usize = 256;
 
@@ -24,7 +24,7 @@ struct Lookup {
 }
 
 #[derive(Default)]
-pub(crate) struct TagCache(Mutex<Kept>);
+pub struct TagCache(Mutex<Kept>);
 
 #[derive(Default)]
 struct Kept {
@@ -34,7 +34,7 @@ struct Kept {
 
 impl TagCache {
     /// Gives the same as [`look_up`].
-    pub fn get(
+    pub(crate) fn get(
         &self,
         library: &Library,
         bank: BankId,
@@ -68,7 +68,7 @@ impl TagCache {
 }
 
 /// A bank's `count` best supported lessons that have all of `tags`, and not `exclude_tag`.
-pub(super) fn look_up(
+pub(crate) fn look_up(
     library: &Library,
     bank: BankId,
     tags: &[&str],

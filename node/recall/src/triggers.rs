@@ -6,35 +6,32 @@
 
 use std::{cell::LazyCell, collections::BTreeSet};
 
+use folklore_api::{ApiError, ApiResult};
 use folklore_fixes::tags::Tags;
+use folklore_privacy::placeholder;
 use folklore_protocol::{
     LessonDraft, MAX_CONDITION_BYTES,
     canonical::{Lines, normalise},
 };
-pub(crate) use folklore_store::phrases::{comparable, condition, has_words, is_too_general, phrases, without_phrases};
+pub use folklore_store::phrases::{comparable, condition, has_words, is_too_general, phrases, without_phrases};
 use folklore_store::{
     phrases::{Haystack, MAX_PHRASES, add_phrase, without_escapes},
     search::index::tokens::tokenize,
 };
 
-use crate::{
-    api::{ApiError, ApiResult},
-    privacy::sanitize::placeholder,
-};
-
 /// Marks a lesson that holds only for the subject that its phrases name. A grader's convention for one quantity is
 /// wrong for a similar one.
-pub(crate) const ONE_SUBJECT_TAG: &str = "one-subject";
+pub const ONE_SUBJECT_TAG: &str = "one-subject";
 
 const MAX_PHRASE_BYTES: usize = 200;
 /// A reflection's limits are lower, so that any phrases within them fit a lesson's condition together.
-pub(crate) const MAX_REFLECTED_PHRASES: usize = 4;
+pub const MAX_REFLECTED_PHRASES: usize = 4;
 const MAX_REFLECTED_PHRASE_BYTES: usize = 120;
 
 /// Adds an author's phrases to a lesson. Returns those that were left out because they are too general.
 ///
 /// A phrase that breaks a limit refuses the whole lesson, with a reason, so that its author can try again.
-pub(crate) fn set_phrases(lesson: &mut LessonDraft, given: &[String]) -> ApiResult<Vec<String>> {
+pub fn set_phrases(lesson: &mut LessonDraft, given: &[String]) -> ApiResult<Vec<String>> {
     if given.len() > MAX_PHRASES {
         return Err(ApiError::bad_request(format!("a lesson takes at most {MAX_PHRASES} phrases")));
     }
@@ -60,7 +57,7 @@ pub(crate) fn set_phrases(lesson: &mut LessonDraft, given: &[String]) -> ApiResu
 }
 
 /// The phrases of a reflection that [`set_phrases`] will not refuse. A reflection cannot try again.
-pub(crate) fn reflected_phrases(mut phrases: Vec<String>) -> Vec<String> {
+pub fn reflected_phrases(mut phrases: Vec<String>) -> Vec<String> {
     phrases.retain(|phrase| {
         !phrase.trim().is_empty() && phrase.len() <= MAX_REFLECTED_PHRASE_BYTES && !placeholder::occurs_in(phrase)
     });
@@ -70,14 +67,14 @@ pub(crate) fn reflected_phrases(mut phrases: Vec<String>) -> Vec<String> {
 
 /// Gives a replacement the phrases of the lesson that it replaces, as far as they fit. A task that still uses the old
 /// names then finds the new lesson.
-pub(crate) fn inherit_phrases(lesson: &mut LessonDraft, old: &LessonDraft) {
+pub fn inherit_phrases(lesson: &mut LessonDraft, old: &LessonDraft) {
     for phrase in phrases(old) {
         add_phrase(lesson, phrase);
     }
 }
 
 /// Whether one of a lesson's phrases occurs in `text`. This finds no lesson, so a general phrase counts too.
-pub(crate) fn has_phrase_in(lesson: &LessonDraft, text: &str) -> bool {
+pub fn has_phrase_in(lesson: &LessonDraft, text: &str) -> bool {
     let text = LazyCell::new(|| Haystack::new(text));
     phrases(lesson).any(|phrase| text.contains(phrase))
 }

@@ -15,7 +15,7 @@ const BY_CODE: [&str; 3] = [INDUCED_BY, "imported", "exported"];
 
 impl Library {
     /// Whether a fix may have been dictated, and nobody has taught, endorsed or pinned it.
-    pub(crate) fn is_unconfirmed_fix(&self, bank: &BankId, lesson: &Lesson, standing: &Standing) -> bool {
+    pub fn is_unconfirmed_fix(&self, bank: &BankId, lesson: &Lesson, standing: &Standing) -> bool {
         let is_by_code = |evidence: &Evidence| BY_CODE.contains(&evidence.induced_by.as_str());
         let is_endorsed = || {
             let is_private = || self.bank_info(bank).is_some_and(|info| !info.is_public());
@@ -30,12 +30,12 @@ impl Library {
 
 impl Eligibility<'_> {
     /// Like [`Library::is_unconfirmed_fix`], but a person's approval of a held fix also confirms it.
-    pub(super) fn is_unconfirmed_fix(&self, Candidate { lesson, bank, standing }: &Candidate) -> bool {
+    pub(crate) fn is_unconfirmed_fix(&self, Candidate { lesson, bank, standing }: &Candidate) -> bool {
         self.library.is_unconfirmed_fix(bank, lesson, standing) && !self.approvals.has_approved(&lesson.id())
     }
 
     /// Whether a lesson may come only for its own error: it is unconfirmed, or for a tool while the agent has none.
-    pub(super) fn waits_for_error(&self, candidate: &Candidate) -> bool {
+    pub(crate) fn waits_for_error(&self, candidate: &Candidate) -> bool {
         // Only the gateway sees all of an agent's tools. Other callers need not name any.
         let has_no_tools = self.audience.is_hook && self.audience.tools.is_empty() && lacks_tools(&self.audience.work);
         (has_no_tools && ExtractedFix::of(&candidate.lesson).is_some_and(|fix| fix.is_for_tool()))
@@ -43,7 +43,7 @@ impl Eligibility<'_> {
     }
 
     /// Whether the lesson with this id may be given before any error, as in a file that every agent reads.
-    pub(crate) fn allows_in_advance(&self, id: &LessonId) -> bool {
+    pub fn allows_in_advance(&self, id: &LessonId) -> bool {
         self.allows(id) && self.load(id).is_some_and(|candidate| !self.waits_for_error(&candidate))
     }
 }

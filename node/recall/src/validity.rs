@@ -1,22 +1,20 @@
 //! Whether a lesson is worth giving: it has not expired, what it needs is there, no later one replaces it, and the
 //! client has not loaded it already.
 
+use folklore_api::{SetAsideReason, TimeMs};
 use folklore_fixes::{
     dependencies, lesson_text,
     tags::{EXPIRES_PREFIX, Tags},
 };
 use folklore_protocol::{History, Lesson, LessonId};
+use folklore_scope::environment::FALSE_EXPIRY_PREFIX;
 use folklore_store::sameness::wording_tag;
+use folklore_workspace::notes;
 
 use super::{eligibility::Eligibility, extracted_fix::mistaken_error};
-use crate::{
-    api::{SetAsideReason, TimeMs},
-    environment::FALSE_EXPIRY_PREFIX,
-    workspace::notes,
-};
 
 /// The tag of a note that is last injected on the UTC day of `time`.
-pub(crate) fn expiry_tag(time: TimeMs) -> String {
+pub fn expiry_tag(time: TimeMs) -> String {
     format!("{EXPIRES_PREFIX}{}", day(time))
 }
 
@@ -26,7 +24,7 @@ fn day(time: TimeMs) -> String {
 }
 
 /// The files and package scripts without which a lesson is set aside.
-pub(crate) fn needs(lesson: &Lesson) -> Vec<String> {
+pub fn needs(lesson: &Lesson) -> Vec<String> {
     let mut needs: Vec<String> = lesson.tags.needs().map(str::to_owned).collect();
     if lesson.tags.fix().is_some()
         && let Some(script) = lesson_text::set_up_script(&lesson.content)
@@ -37,12 +35,12 @@ pub(crate) fn needs(lesson: &Lesson) -> Vec<String> {
 }
 
 impl Eligibility<'_> {
-    pub(super) fn is_valid(&self, lesson: &Lesson) -> bool {
+    pub(crate) fn is_valid(&self, lesson: &Lesson) -> bool {
         self.invalidity(lesson).is_none()
     }
 
     /// Why a lesson is not worth giving, with the day, file or lesson that says so.
-    pub(super) fn invalidity(&self, lesson: &Lesson) -> Option<(SetAsideReason, String)> {
+    pub(crate) fn invalidity(&self, lesson: &Lesson) -> Option<(SetAsideReason, String)> {
         let defect = self.defect(lesson);
         if defect.is_some() || self.audience.is_explicit {
             return defect;
@@ -51,7 +49,7 @@ impl Eligibility<'_> {
     }
 
     /// Like [`Self::invalidity`], for an agent that asks for lessons, and so gets the folded ones too.
-    pub(super) fn defect(&self, lesson: &Lesson) -> Option<(SetAsideReason, String)> {
+    pub(crate) fn defect(&self, lesson: &Lesson) -> Option<(SetAsideReason, String)> {
         if let Some(last_day) = self.expired_on(lesson) {
             return Some((SetAsideReason::Expired, last_day.to_owned()));
         }
@@ -77,7 +75,7 @@ impl Eligibility<'_> {
     }
 
     /// The last day of a temporary note, if that is over.
-    pub(super) fn expired_on<'l>(&self, lesson: &'l Lesson) -> Option<&'l str> {
+    pub(crate) fn expired_on<'l>(&self, lesson: &'l Lesson) -> Option<&'l str> {
         let today = || day(TimeMs(self.library.engine.clock.now().0));
         let last_days = lesson.tags.iter().filter(|tag| !tag.starts_with(FALSE_EXPIRY_PREFIX));
         last_days.filter_map(|tag| tag.strip_prefix(EXPIRES_PREFIX)).find(|last_day| *last_day < today().as_str())
@@ -96,7 +94,7 @@ impl Eligibility<'_> {
 
     /// The trusted lesson that takes the place of `id` on this node alone. A bank's history does not have corrections
     /// that are in another bank or on a holder, or that wait for a curator.
-    pub(super) fn overriding(&self, id: &LessonId) -> Option<LessonId> {
+    pub(crate) fn overriding(&self, id: &LessonId) -> Option<LessonId> {
         if let Some(exception) = self.site_exception_to(id) {
             return Some(exception.lesson.id());
         }

@@ -1,36 +1,31 @@
 //! Decides what a run is given at each of its events. Every route asks [`Advisor::advise`] for lessons, and then
 //! [`Advisor::examples`]. So do previews.
 //!
-//! The advisor chooses the searches of [`crate::recall`], enters the run in trials, renders the blocks and counts them.
+//! The advisor chooses the searches of `folklore_recall`, enters the run in trials, renders the blocks and counts them.
 //! A route says what has happened and what the run has had, and keeps the result with the run's steps.
 
-pub(crate) mod own_calls;
+pub mod own_calls;
 pub(crate) mod places;
 
 use std::collections::{BTreeMap, HashSet};
 
 use folklore_fixes::{Analysis, tags::Tags};
+use folklore_ingest::{Ingest, Teacher};
+use folklore_precedents::Reader;
 use folklore_protocol::{Lesson, LessonId};
+use folklore_recall::{
+    Activity, Audience, BUDGET, Candidate, ExampleAdvice, ExampleRequest, FixedPart, Seen, Selection, Selector,
+    TrialRun, compact,
+};
+use folklore_scope::{HostDigest, PATHS_TAG, PLACED_TAG};
 use folklore_store::{lesson_class::Classified, sameness::identity};
 
-use crate::{
-    learning::{ingest::Ingest, teaching::Teacher},
-    precedents::Reader,
-    recall::{
-        Activity, Audience, BUDGET, Candidate, Seen, Selection, Selector, compact,
-        examples::{ExampleAdvice, ExampleRequest},
-        fixed_part::FixedPart,
-        results::TrialRun,
-    },
-    scope::{HostDigest, PATHS_TAG, PLACED_TAG},
-};
-
-pub(crate) const CHARS_PER_TOKEN: usize = 4;
+pub const CHARS_PER_TOKEN: usize = 4;
 const MIN_BUDGET_WITH_PLAYBOOK: usize = 12_000;
 
 /// What has just happened in a run.
 #[derive(Default)]
-pub(crate) struct Occasion<'a> {
+pub struct Occasion<'a> {
     /// The briefing that is due, and the task that it is for.
     pub briefing: Option<(BriefingAdvice, &'a str)>,
     pub prompt: Option<&'a str>,
@@ -42,7 +37,7 @@ pub(crate) struct Occasion<'a> {
 }
 
 #[derive(PartialEq, Eq)]
-pub(crate) enum BriefingAdvice {
+pub enum BriefingAdvice {
     Whole,
     /// Only the playbook and the task's matches, because the client has had the rest.
     Matches,
@@ -64,7 +59,7 @@ impl<'a> Occasion<'a> {
 
 /// A finished tool call.
 #[derive(Clone, Copy)]
-pub(crate) struct FinishedCall<'a> {
+pub struct FinishedCall<'a> {
     pub action: &'a str,
     pub observation: &'a str,
     pub failure: Option<&'a Analysis>,
@@ -73,7 +68,7 @@ pub(crate) struct FinishedCall<'a> {
 }
 
 /// The result of one search.
-pub(crate) struct AdviceSearch {
+pub struct AdviceSearch {
     /// Empty unless the audience [has one](Audience::has_fixed_part).
     pub fixed: FixedPart,
     /// The block with the other lessons, if there are any.
@@ -85,19 +80,19 @@ pub(crate) struct AdviceSearch {
 }
 
 /// Whether a lesson is a part of an agent's own playbook, and of no tool's or host's.
-pub(crate) fn is_own_part(lesson: &Lesson) -> bool {
+pub fn is_own_part(lesson: &Lesson) -> bool {
     lesson.class().is_playbook_part() && !lesson.tags.has(PLACED_TAG)
 }
 
 /// Advises one run, and gives no lesson twice.
-pub(crate) struct Advisor<'a> {
+pub struct Advisor<'a> {
     teacher: &'a Teacher,
     ingest: &'a Ingest,
     pub audience: Audience<'a>,
     /// Without a run, no trial withholds anything.
     pub run: Option<TrialRun<'a>>,
     /// The size of one block in characters.
-    pub budget: usize,
+    pub(crate) budget: usize,
     /// The size of the block with the parts of hosts. What does not fit comes with the next call there.
     pub host_budget: usize,
     /// What is left of the size that the caller has asked for.

@@ -1,24 +1,16 @@
 //! Ends a run, whichever route has recorded it. A grade that comes after the end goes the same way.
 
+use folklore_api::{ApiResult, NoExample};
+use folklore_ingest::{GradedRun, Ingest, PipelineReport};
+use folklore_model_jobs::JobPlan;
 use folklore_protocol::{BankId, Outcome, RunDigest};
+use folklore_recall::TrialRun;
+use folklore_stats::{BankLesson, EndedKind, EndedRun, LessonUses};
 use folklore_store::{run::Run, storage::runs::log::EndOfRun};
-
-use super::{
-    ingest::{GradedRun, Ingest, PipelineReport},
-    job_plan::JobPlan,
-    writer::{CapturedRun, LessonWriter, Taken},
-};
-use crate::{
-    api::{ApiResult, NoExample},
-    recall::results::TrialRun,
-    stats::{
-        ended_runs::{EndedKind, EndedRun, LessonUses},
-        run_ledger::BankLesson,
-    },
-};
+use folklore_writer::{CapturedRun, LessonWriter, Taken};
 
 /// A run that ends or is graded, as its route has translated it.
-pub(crate) struct RunEnd<'a> {
+pub struct RunEnd<'a> {
     pub bank: BankId,
     pub plan: &'a JobPlan,
     pub trial: TrialRun<'a>,
@@ -31,14 +23,14 @@ pub(crate) struct RunEnd<'a> {
 }
 
 /// What the statistics keep of a run.
-pub(crate) struct RunTally {
+pub struct RunTally {
     pub row: EndedRun,
     /// The lessons that its outcome counts for.
     pub given: Vec<BankLesson>,
 }
 
 /// A run as the bank stores it.
-pub(crate) struct FinishedRun<'a> {
+pub struct FinishedRun<'a> {
     /// Its storage key.
     pub digest: RunDigest,
     pub run: &'a Run,
@@ -49,7 +41,7 @@ pub(crate) struct FinishedRun<'a> {
     pub answers: Option<GradedRun<'a>>,
 }
 
-pub(crate) struct Conclusion {
+pub struct Conclusion {
     /// The lessons and the jobs of the stored run.
     pub report: PipelineReport,
     /// Why an example was left out.
@@ -60,7 +52,7 @@ pub(crate) struct Conclusion {
 
 /// Counts a run, stores it and gives it to the writer. Every step is idempotent, so a repeated request completes an
 /// end that a crash has interrupted.
-pub(crate) fn end_run(ingest: &Ingest, writer: &LessonWriter, end: RunEnd<'_>) -> ApiResult<Conclusion> {
+pub fn end_run(ingest: &Ingest, writer: &LessonWriter, end: RunEnd<'_>) -> ApiResult<Conclusion> {
     let RunEnd { bank, plan, trial, tally, finished, case } = end;
     let digest = finished.as_ref().map(|it| it.digest);
     let has_tally = tally.is_some();

@@ -4,21 +4,18 @@
 
 use std::{fs, path::Path, sync::atomic::Ordering, time::UNIX_EPOCH};
 
-use folklore_store::run_log::Line;
+use folklore_api::{ApiResult, TimeMs};
+use folklore_config::private_files::{self as files, FileError};
+use folklore_ingest::SourceId;
+use folklore_store::{integrity, run_log::Line};
 
 use super::{
     RunLog, case::KeptCase, corrections::RunCorrections, feedback::RunFeedback, is_conversation, is_open_recorded_run,
     session::LogEntry,
 };
-use crate::{
-    api::{ApiResult, TimeMs},
-    config::private_files::{self as files, FileError},
-    integrity,
-    learning::source_id::SourceId,
-};
 
 /// Whether a complete line has a case or feedback.
-pub(crate) fn is_annotation(line: &[u8]) -> bool {
+pub fn is_annotation(line: &[u8]) -> bool {
     (line.starts_with(br#"{"case":"#) || is_feedback(line)) && line.ends_with(b"\n")
 }
 
@@ -107,7 +104,7 @@ impl RunLog {
         Ok(erased?)
     }
 
-    pub fn note_changed_feedback(&self) {
+    pub(crate) fn note_changed_feedback(&self) {
         self.feedback_changes.fetch_add(1, Ordering::Release);
     }
 

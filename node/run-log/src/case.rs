@@ -1,25 +1,26 @@
 //! A run as the writer reads it, in the form in which it is stored: its steps are named, and not copied.
 
+use folklore_ingest::SourceId;
+use folklore_model_jobs::Transcript;
 use serde::{Deserialize, Serialize};
 
 use super::{grade::CaseGrade, source::CaseSource};
-use crate::learning::{render::Transcript, source_id::SourceId};
 
 /// A conversation at one moment. Its file is append-only, so folding that many entries gives the same steps again.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct LogPosition {
+pub struct LogPosition {
     /// Tells the conversation from a later one with the same id.
     pub began_ms: u64,
-    pub entries: u64,
+    pub(crate) entries: u64,
     /// What the agent said at the end, as far as no entry has it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub last_words: Vec<String>,
+    pub(crate) last_words: Vec<String>,
 }
 
 /// Where the steps of a run are stored.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum StepsLocation {
+pub enum StepsLocation {
     /// In the file of [`CaseSource::conversation`].
     Log(LogPosition),
     /// In the finished run [`CaseSource::run`]. The writer reads them masked.
@@ -29,14 +30,14 @@ pub(crate) enum StepsLocation {
 /// The steps that a case has of its run.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum CaseSteps {
+pub enum CaseSteps {
     Excerpt(Excerpt),
     /// The run itself is not stored, or has lost these steps.
     Owned(Transcript),
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Excerpt {
+pub struct Excerpt {
     pub location: StepsLocation,
     pub earlier_steps: usize,
     pub steps: usize,
@@ -57,7 +58,7 @@ impl Excerpt {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct StoredCase {
+pub struct StoredCase {
     pub source: CaseSource,
     pub grade: CaseGrade,
     pub steps: CaseSteps,
@@ -65,7 +66,7 @@ pub(crate) struct StoredCase {
 
 /// What the choice of runs for a call needs to know of a case's steps, so that a start need not read them.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct CaseSummary {
+pub struct CaseSummary {
     /// A hash that the attempts at one task share.
     pub task: String,
     pub has_obstacle: bool,
@@ -77,7 +78,7 @@ pub(crate) struct CaseSummary {
 
 /// A case that the writer compares with others.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct KeptCase {
+pub struct KeptCase {
     /// Its name in the writer's ledger, which says whether it has been read.
     pub name: String,
     pub identity: String,

@@ -5,23 +5,23 @@ use serde::{Deserialize, Serialize};
 
 use super::grade::{Correction, CorrectionText};
 
-/// The corrections of one run that a model gets. The oldest give way, as [`crate::api::OLDEST_LEFT_OUT`] says.
+/// The corrections of one run that a model gets. The oldest give way, as `OLDEST_LEFT_OUT` says.
 const MAX_JOINED: usize = 16;
 const MAX_JOINED_BYTES: usize = 2 * MAX_CORRECTION_BYTES;
 
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct KeptCorrection {
+pub(crate) struct KeptCorrection {
     pub remark: CorrectionText,
     /// The timestamp of the import that brought it.
     pub import_stamp_ms: Option<u64>,
 }
 
-/// The corrections among a run's [feedback](super::feedback). Earlier releases stored them in this form.
+/// The corrections among a run's [feedback](crate::feedback). Earlier releases stored them in this form.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct RunCorrections {
+pub struct RunCorrections {
     /// Oldest first.
-    pub(super) entries: Vec<KeptCorrection>,
-    pub(super) is_incomplete: bool,
+    pub(crate) entries: Vec<KeptCorrection>,
+    pub(crate) is_incomplete: bool,
 }
 
 impl RunCorrections {
@@ -59,7 +59,7 @@ impl RunCorrections {
         self.entries.extract_if(.., |entry| entry.import_stamp_ms == Some(stamp_ms)).count() > 0
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }
 

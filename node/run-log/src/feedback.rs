@@ -1,14 +1,12 @@
 //! All feedback on one run, as one entry of its file.
 
+use folklore_api::{Feedback, TimeMs};
+use folklore_ingest::lines::{has_phrase, words};
 use serde::{Deserialize, Serialize};
 
 use super::{
     corrections::{KeptCorrection, RunCorrections},
     grade::{Complaint, CorrectionText},
-};
-use crate::{
-    api::{Feedback, TimeMs},
-    learning::lines::{has_phrase, words},
 };
 
 /// The rejections and complaints of one run. The writer still sees further ones in the run's steps.
@@ -25,7 +23,7 @@ struct Kept {
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct RunFeedback {
+pub struct RunFeedback {
     entries: Vec<Kept>,
     /// Whether the run has had corrections that are no longer kept.
     #[serde(default)]
@@ -49,7 +47,7 @@ impl RunFeedback {
     }
 
     /// Whether it has this rejection or complaint, from whatever time.
-    pub fn has(&self, feedback: &Feedback) -> bool {
+    pub(crate) fn has(&self, feedback: &Feedback) -> bool {
         self.iter().any(|old| is_repetition(old, feedback))
     }
 
@@ -83,7 +81,7 @@ impl RunFeedback {
     }
 
     /// Replaces what [`Self::corrections`] returns. Those that it had before keep their kind and their time.
-    pub fn set_corrections(&mut self, corrections: RunCorrections, now: TimeMs) {
+    pub(crate) fn set_corrections(&mut self, corrections: RunCorrections, now: TimeMs) {
         let earlier = Vec::from_iter(self.entries.extract_if(.., |kept| as_correction(&kept.feedback).is_some()));
         self.lacks_corrections = corrections.is_incomplete && !corrections.is_empty();
         for KeptCorrection { remark, import_stamp_ms } in corrections.entries {

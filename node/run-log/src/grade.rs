@@ -2,10 +2,9 @@
 
 use std::cmp::Ordering;
 
+use folklore_api::{EXPECTED_ANSWER, is_same_score};
 use folklore_protocol::{Outcome, RunDigest};
 use serde::{Deserialize, Serialize};
-
-use crate::api::{EXPECTED_ANSWER, is_same_score};
 
 // The wording of a call that staff have rejected. Stored corrections have it, so never reword it.
 const REJECTED_CALL: &str = "Staff rejected the call ";
@@ -15,7 +14,7 @@ const WITHOUT_REASON: &str = " and gave no reason.";
 /// What a grader has said about a case, without secrets.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(from = "StoredGrade")]
-pub(crate) struct CaseGrade {
+pub struct CaseGrade {
     pub outcome: Outcome,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub score: Option<f64>,
@@ -36,7 +35,7 @@ pub(crate) struct CaseGrade {
 
 /// A user's word that a run went wrong. It may be mistaken or hostile, so it never sets a rule.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Complaint {
+pub struct Complaint {
     /// What the user said, or the reason of a rejection. May be empty for a rejection.
     pub words: String,
     /// The call that was rejected, with its arguments.
@@ -134,7 +133,7 @@ impl From<StoredGrade> for CaseGrade {
 
 /// A grade, as far as it orders the attempts at one task.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Rank {
+pub struct Rank {
     pub outcome: Outcome,
     pub score: Option<f64>,
 }
@@ -152,14 +151,14 @@ impl Rank {
 
 /// What would have been right, according to a grader or a reviewer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct CorrectionText {
+pub struct CorrectionText {
     pub text: String,
     /// The judge's explanation of the outcome. May be empty.
     pub reason: String,
 }
 
 impl CorrectionText {
-    pub fn of_rejection(call: &str, reason: &str) -> Self {
+    pub(crate) fn of_rejection(call: &str, reason: &str) -> Self {
         let link = if reason.is_empty() { WITHOUT_REASON } else { WITH_REASON };
         Self { text: format!("{REJECTED_CALL}{call}{link}{reason}"), reason: String::new() }
     }
@@ -177,7 +176,7 @@ impl CorrectionText {
 
 /// The corrections of one run.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Correction {
+pub struct Correction {
     #[serde(flatten)]
     pub latest: CorrectionText,
     /// Oldest first.

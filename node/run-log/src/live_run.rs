@@ -1,6 +1,6 @@
 //! One open run, on any route. The gateway, hooks, traces, libraries and MCP only translate their requests for it.
 //!
-//! Its state is the fold of its file in the [run log](super::run_log), and so survives a restart. A new fact about a
+//! Its state is the fold of its file in the run log, and so survives a restart. A new fact about a
 //! run needs one [`LogEntry`], and one method here.
 //!
 //! | part | what it has |
@@ -14,41 +14,33 @@
 //! | [`unlogged`] | what must not or cannot be in a file |
 
 mod feedback;
-mod given;
-mod meter;
-mod recorded;
-mod setup;
-mod steps;
+pub(crate) mod given;
+pub(crate) mod meter;
+pub(crate) mod recorded;
+pub(crate) mod setup;
+pub(crate) mod steps;
 mod unlogged;
 
 use std::sync::Arc;
 
+use folklore_api::ApiResult;
+use folklore_ingest::Ingest;
+
 use self::unlogged::UnloggedRuns;
-pub(crate) use self::{
-    given::LessonInReply,
-    meter::{ReportedCall, measured, row_of},
-    recorded::file_id as open_file_of,
-    setup::{RunSetup, RunTools},
-    steps::StepFacts,
+use crate::{
+    RunFile, RunLog,
+    session::{LogEntry, Session},
 };
-use super::{
-    ingest::Ingest,
-    run_log::{
-        RunFile, RunLog,
-        session::{LogEntry, Session},
-    },
-};
-use crate::api::ApiResult;
 
 /// The open runs of a node. All calls block.
-pub(crate) struct LiveRuns {
+pub struct LiveRuns {
     log: Arc<RunLog>,
     ingest: Ingest,
     unlogged: UnloggedRuns,
 }
 
 /// A run, under the lock of its file.
-pub(crate) struct LiveRun<'a> {
+pub struct LiveRun<'a> {
     runs: &'a LiveRuns,
     /// The id of its file.
     id: &'a str,

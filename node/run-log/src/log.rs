@@ -9,76 +9,66 @@
 //!
 //! Peers are served from the bank alone, so no peer request can reach these files.
 
-mod annotations;
-pub(crate) mod case;
-pub(crate) mod corrections;
-pub(crate) mod feedback;
-pub(crate) mod grade;
-pub(crate) mod names;
-pub(crate) mod origin;
-pub(crate) mod session;
-pub(crate) mod setup;
-pub(crate) mod source;
-mod state;
-pub(crate) mod verdicts;
-
 use std::{
     path::Path,
     sync::{Arc, atomic::AtomicU64},
     time::SystemTime,
 };
 
-use folklore_store::run_log::FileInfo;
+use folklore_api::ApiResult;
+use folklore_config::private_files::FileError;
+use folklore_events::{NameHash, Origin, project_key};
+use folklore_model_jobs::Transcript;
+use folklore_pacing::timing;
+use folklore_store::{integrity, run_log::FileInfo};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::{annotations::is_annotation, state::LoggedRun};
-use self::{
+use crate::{
+    annotations::is_annotation,
     case::LogPosition,
     names::{ConversationHead, NameIndex},
-    origin::{Origin, project_key},
     session::Session,
+    state::LoggedRun,
 };
-use super::render::Transcript;
-use crate::{api::ApiResult, config::private_files::FileError, conversations::run_names::NameHash, integrity, timing};
 
 /// The directory in a home.
-pub(crate) const DIR: &str = "hooks/runs";
+pub const DIR: &str = "hooks/runs";
 /// A conversation that has grown by this much is replaced by a snapshot, which holds only the recent steps.
 const COMPACT_AFTER_BYTES: usize = 16 * 1024 * 1024;
 const OPEN_RECORDED_RUN_SUFFIX: &str = "-live";
 
 /// One run and its file.
-pub(crate) type RunFile = folklore_store::run_log::RunFile<LoggedRun>;
+pub type RunFile = folklore_store::run_log::RunFile<LoggedRun>;
 
 /// A conversation's id is one hash. That of another run's file has the hashes of its name and of its identity.
-pub(crate) fn is_conversation(id: &str) -> bool {
+pub fn is_conversation(id: &str) -> bool {
     !id.contains('-')
 }
 
 /// The id of the file that the recorded run with this key has while it is open.
-pub(crate) fn open_recorded_run_id(key: &str) -> String {
+pub fn open_recorded_run_id(key: &str) -> String {
     format!("{key}{OPEN_RECORDED_RUN_SUFFIX}")
 }
 
-pub(crate) fn is_open_recorded_run(id: &str) -> bool {
+pub fn is_open_recorded_run(id: &str) -> bool {
     id.ends_with(OPEN_RECORDED_RUN_SUFFIX)
 }
 
 /// The id of the run whose file is at `path` within a home.
-pub(crate) fn id_at(path: &Path) -> Option<&str> {
+pub fn id_at(path: &Path) -> Option<&str> {
     path.strip_prefix(DIR).ok()?.to_str()?.split('.').next()
 }
 
 /// The run log of a home.
-pub(crate) struct RunLog {
-    log: folklore_store::run_log::RunLog<LoggedRun>,
+pub struct RunLog {
+    pub(crate) log: folklore_store::run_log::RunLog<LoggedRun>,
     /// The conversations that were created since the start, and after the first search all others.
     names: Mutex<NameIndex>,
     are_all_named: Mutex<bool>,
     /// Held from reading a run's feedback to writing its next version.
-    changing_feedback: Mutex<()>,
-    feedback_changes: AtomicU64,
+    pub(crate) changing_feedback: Mutex<()>,
+    pub(crate) feedback_changes: AtomicU64,
 }
 
 impl RunLog {

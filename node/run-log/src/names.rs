@@ -2,30 +2,28 @@
 
 use std::{collections::HashMap, sync::Arc};
 
+use folklore_events::{NameHash, Origin, run_name};
 use folklore_store::run::one_line;
-
-use super::origin::Origin;
-use crate::conversations::run_names::{NameHash, run_name};
 
 /// What never changes about a conversation.
 #[derive(Debug, Clone, serde::Deserialize)]
-pub(crate) struct ConversationHead {
+pub struct ConversationHead {
     pub origin: Origin,
     pub began_ms: u64,
 }
 
 /// The name that `runs` lists.
-pub(crate) fn listed_name(origin: &Origin) -> String {
+pub fn listed_name(origin: &Origin) -> String {
     one_line(&format!("hook:{}:{}", origin.agent, origin.session))
 }
 
 /// The name that an unattended agent gave its run.
-pub(crate) fn given_name(origin: &Origin) -> Option<&str> {
+pub fn given_name(origin: &Origin) -> Option<&str> {
     if origin.unattended { run_name(&origin.session) } else { None }
 }
 
 /// Whether its client has chosen this name, so that a run of another environment may have it too.
-pub(crate) fn is_clients_name(origin: &Origin, name: &NameHash) -> bool {
+pub fn is_clients_name(origin: &Origin, name: &NameHash) -> bool {
     if origin.unattended {
         given_name(origin).is_some_and(|given| NameHash::of(given) == *name)
     } else {
@@ -36,12 +34,12 @@ pub(crate) fn is_clients_name(origin: &Origin, name: &NameHash) -> bool {
 const SHOWN_ID_CHARS: usize = 12;
 
 /// The start of a conversation's id, by which commands show and find one that has no name.
-pub(crate) fn shown_id(id: &str) -> &str {
+pub fn shown_id(id: &str) -> &str {
     id.get(..SHOWN_ID_CHARS).unwrap_or(id)
 }
 
 /// Every name by which a conversation is found.
-pub(crate) fn names_of(origin: &Origin) -> Vec<NameHash> {
+pub fn names_of(origin: &Origin) -> Vec<NameHash> {
     let id = origin.run_id();
     let mut names = vec![NameHash::of(&id), NameHash::of(&listed_name(origin))];
     // A visit to another project shares its session with the conversation that the other names stand for.

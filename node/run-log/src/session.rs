@@ -10,8 +10,14 @@ mod transcript;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use folklore_api::{Feedback, ModelTurn, Reason, TimeMs};
+use folklore_events::{MAX_PACKAGES, Origin};
 pub(crate) use folklore_fixes::step::PROMPT_ACTION;
+use folklore_privacy::TypedPassword;
 use folklore_protocol::{BankId, LessonId, Outcome, Verdict};
+use folklore_recall::{GivenExamples, Seen};
+use folklore_scripts::INNER_MARK;
+use folklore_stats::{ConversationCounts, CostMeter, MeteredStep};
 use folklore_store::run::{Run, Step};
 use serde::{Deserialize, Serialize};
 
@@ -20,26 +26,14 @@ use self::{
     passwords::TypedPasswords,
 };
 use super::{
-    case::KeptCase, corrections::RunCorrections, feedback::RunFeedback, origin::Origin, setup::LoggedSetup,
-    verdicts::Verdicts,
+    case::KeptCase, corrections::RunCorrections, feedback::RunFeedback, setup::LoggedSetup, verdicts::Verdicts,
 };
-use crate::{
-    api::{Feedback, ModelTurn, Reason, TimeMs},
-    conversations::event::MAX_PACKAGES,
-    learning::episodes::trial::Trial,
-    privacy::sanitize::TypedPassword,
-    recall::{Seen, examples::GivenExamples},
-    scripts::inner_steps::INNER_MARK,
-    stats::{
-        cost::{CostMeter, MeteredStep},
-        usage::ConversationCounts,
-    },
-};
+use crate::episodes::trial::Trial;
 
 /// The number of recent steps that lessons are extracted from.
 const WINDOW_STEPS: usize = 256;
 /// The most messages and calls of one OpenTelemetry trace.
-pub(crate) const MAX_TRACE_TURNS: usize = 8192;
+pub const MAX_TRACE_TURNS: usize = 8192;
 /// The number of recent event ids that are remembered. It exceeds what the spool can replay, and covers the task and
 /// the longest history that a trace can repeat.
 const REMEMBERED_EVENTS: usize = MAX_TRACE_TURNS + 1;
@@ -52,15 +46,15 @@ const REQUEST_STEPS: u32 = 3;
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Session {
+pub struct Session {
     pub origin: Origin,
     pub began_ms: u64,
     pub touched_ms: u64,
     /// The number of entries that it is the fold of, without snapshots and annotations.
-    pub entries: u64,
+    pub(crate) entries: u64,
     /// The number of a recorded run's latest lease. Zero for a conversation.
     #[serde(skip_serializing_if = "is_zero")]
-    pub lease: u64,
+    pub(crate) lease: u64,
     /// The first prompt.
     pub task: String,
     /// The number of steps ever recorded.
@@ -83,7 +77,7 @@ pub(crate) struct Session {
     pub passwords: TypedPasswords,
     /// Empty for a conversation, whose steps are here.
     #[serde(skip_serializing_if = "BankSteps::is_empty")]
-    pub in_bank: BankSteps,
+    pub(crate) in_bank: BankSteps,
     /// What the main agent was told.
     #[serde(flatten)]
     main: AgentContext,
@@ -106,7 +100,7 @@ pub(crate) struct Session {
     pub unlearned: usize,
     /// The project's instruction files, as the client last sent them.
     pub instructions: String,
-    /// In a fleet, the tags of its agents' [kinds of work](crate::recall::kind_of_work).
+    /// In a fleet, the tags of its agents' kinds of work.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub work: Vec<String>,
     /// The assistant's recent messages, each with the number of steps before it.
@@ -126,7 +120,7 @@ pub(crate) struct Session {
 /// What one agent has been told. A subagent does not see its parent's context.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct AgentContext {
+pub struct AgentContext {
     /// The event that was answered with the briefing.
     pub briefed_by: Option<String>,
     /// A reply was lost while it had no briefing, so its next event of any kind is to bring one.
@@ -139,12 +133,12 @@ pub(crate) struct AgentContext {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub examples: Vec<GivenExamples>,
     /// The size of Folklore's text in it, unless a gateway has added that.
-    pub added_bytes: usize,
+    pub(crate) added_bytes: usize,
     /// The latest event whose reply has added text, and the size of that text.
     latest_addition: (String, usize),
     /// The ids of the password fields on the page that the agent has before it.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub password_fields: Vec<String>,
+    pub(crate) password_fields: Vec<String>,
     /// The invitation to teach and its reminders, since the last compaction.
     pub invitations: Vec<Invitation>,
     request: Option<PendingRequest>,
@@ -155,7 +149,7 @@ pub(crate) struct AgentContext {
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Invitation {
+pub struct Invitation {
     /// The event whose reply carried it.
     event: String,
     /// The number of steps at that event.
@@ -183,7 +177,7 @@ struct OwnedStep {
 
 /// A lesson that was injected, or reported to the user as held.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct OfferedLesson {
+pub struct OfferedLesson {
     pub lesson: LessonId,
     pub bank: BankId,
     /// The event whose reply carried it.
@@ -248,7 +242,7 @@ impl OfferedLesson {
 /// One line of a run's file.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum LogEntry {
+pub enum LogEntry {
     Snapshot(Box<Session>),
     /// Replaces the run's setup.
     Setup(Box<LoggedSetup>),
@@ -428,7 +422,7 @@ impl LogEntry {
 
 impl AgentContext {
     /// The lessons that need not be given again, after `steps` steps of the conversation.
-    pub fn seen(&self, steps: u32) -> BTreeMap<String, Seen> {
+    pub(crate) fn seen(&self, steps: u32) -> BTreeMap<String, Seen> {
         let seen = |offer: &OfferedLesson| match offer.trial {
             None => Some(Seen::Held),
             Some(_) if offer.compacted || offer.withheld => None,
@@ -497,7 +491,7 @@ impl Session {
     }
 
     /// Whether its steps are in the bank.
-    pub fn is_recorded(&self) -> bool {
+    pub(crate) fn is_recorded(&self) -> bool {
         self.lease > 0
     }
 
@@ -716,7 +710,7 @@ impl Session {
     }
 
     /// The ids of the recent events that were recorded, oldest first.
-    pub(crate) fn recorded_ids(&self) -> impl Iterator<Item = &str> {
+    pub fn recorded_ids(&self) -> impl Iterator<Item = &str> {
         self.recorded.iter().map(String::as_str)
     }
 
@@ -742,7 +736,7 @@ impl Session {
     }
 
     /// What is still shown of a recorded run after its end.
-    pub fn with_only_examples(&self) -> Self {
+    pub(crate) fn with_only_examples(&self) -> Self {
         let main = AgentContext { examples: self.main.examples.clone(), ..AgentContext::default() };
         Self { main, lease: self.lease, ..Self::default() }
     }

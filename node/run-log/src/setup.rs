@@ -1,25 +1,22 @@
 //! What a run's log has of its setup. That is no text of its system prompt or of its tools' definitions.
 
+use folklore_recall::kind_of_work::has_name;
+use folklore_scope::{Host, ToolFingerprints};
 use folklore_store::example::agent::may_be_same;
 use serde::{Deserialize, Serialize};
-
-use crate::{
-    recall::kind_of_work::has_name,
-    scope::{Host, ToolFingerprints},
-};
 
 const MAX_HIDDEN_HOSTS: usize = 16;
 
 /// The agents that have worked on a run, their tools, and the hosts that its steps do not show.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct LoggedSetup {
+pub struct LoggedSetup {
     /// The tools of the latest agent.
     pub offered: ToolFingerprints,
     /// The tools that only earlier agents had.
     earlier_tools: ToolFingerprints,
     /// The work tags of the latest agent.
-    pub work: Vec<String>,
+    pub(crate) work: Vec<String>,
     /// The work tags of the agent that began the run.
     pub first_work: Vec<String>,
     /// The work tags of the latest agent that has taken the run over.
@@ -30,7 +27,7 @@ pub(crate) struct LoggedSetup {
 
 impl LoggedSetup {
     /// An agent that keeps all tools so far has only loaded further ones, unless it has another name.
-    pub fn add_agent(&mut self, offered: &ToolFingerprints, work: &[String]) {
+    pub(crate) fn add_agent(&mut self, offered: &ToolFingerprints, work: &[String]) {
         if self.first_work.is_empty() {
             self.first_work = work.to_vec();
         }
@@ -44,7 +41,7 @@ impl LoggedSetup {
         self.work = work.to_vec();
     }
 
-    pub fn add_hidden_host(&mut self, host: Host) {
+    pub(crate) fn add_hidden_host(&mut self, host: Host) {
         if self.hidden_hosts.len() < MAX_HIDDEN_HOSTS && !self.hidden_hosts.contains(&host) {
             self.hidden_hosts.push(host);
         }
@@ -57,7 +54,7 @@ impl LoggedSetup {
         tools
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         *self == Self::default()
     }
 }

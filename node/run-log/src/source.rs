@@ -3,23 +3,22 @@
 use std::collections::BTreeMap;
 
 use folklore_fixes::tags::Tags;
+use folklore_ingest::SourceId;
+use folklore_mistakes::{MistakeAgent, MistakenRun};
+use folklore_precedents::CaseAgent;
+use folklore_privacy::RunPolicy;
 use folklore_protocol::{BankId, LessonId, RunDigest};
+use folklore_recall::{FailedRoutine, kind_of_work::precedents_tag};
+use folklore_scope::{
+    Host, ToolFingerprints,
+    environment::{self, environment_of, names_project},
+};
 use folklore_store::example::agent::may_be_same;
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    environment::{self, environment_of, names_project},
-    learning::source_id::SourceId,
-    mistakes::{MistakeAgent, MistakenRun},
-    precedents::CaseAgent,
-    privacy::run_policy::RunPolicy,
-    recall::{kind_of_work::precedents_tag, routine_record::FailedRoutine},
-    scope::{Host, ToolFingerprints},
-};
-
 /// Where a case comes from.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct CaseSource {
+pub struct CaseSource {
     /// The name under which the conversation is erased.
     pub conversation: String,
     /// The client's id of the conversation, which hooks and transcripts share. A lesson counts once for it.
@@ -243,7 +242,7 @@ impl CaseSource {
 
 /// The cases of one agent that an import keeps from the writer. Each of its jobs about that agent has a copy.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct HeldOut {
+pub struct HeldOut {
     pub cases: Vec<SourceId>,
     /// Other cases, one for each of the commonest answers. They show the form of an answer.
     pub examples: Vec<SourceId>,
@@ -259,7 +258,7 @@ impl HeldOut {
 /// The progress of a relearning, which is stored after each call. It has only ids.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Relearning {
+pub struct Relearning {
     /// The runs that the writer has yet to read.
     pub runs: Vec<SourceId>,
     /// The runs that it has read. Later calls show some for comparison.
@@ -275,7 +274,7 @@ pub(crate) struct Relearning {
 /// What the model is asked, beyond what a grade says.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Inquiry {
+pub enum Inquiry {
     /// Why a run has failed. It had the lessons `given`.
     Guess { given: Vec<LessonId> },
     /// What is wrong with a lesson whose results are bad.

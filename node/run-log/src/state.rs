@@ -3,12 +3,12 @@
 use folklore_store::run_log::RunState;
 
 use super::session::{LogEntry, Session};
-use crate::learning::episodes::Watch;
+use crate::episodes::Watch;
 
 const CACHED_WATCHES: usize = 8;
 
 #[derive(Default)]
-pub(crate) struct LoggedRun {
+pub struct LoggedRun {
     session: Session,
     /// By subagent, most recently used last. Derived from the session's steps.
     watches: Vec<(Option<String>, Watch)>,

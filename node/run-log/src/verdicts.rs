@@ -7,7 +7,7 @@ const MAX_CRITERIA: usize = 256;
 
 /// The result of one evaluation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct EvaluatorVerdict {
+pub struct EvaluatorVerdict {
     /// Identifies what was evaluated, such as the correctness of one trace.
     pub criterion: String,
     /// By the evaluator's clock. It orders only the verdicts on one criterion.
@@ -17,7 +17,7 @@ pub(crate) struct EvaluatorVerdict {
 
 /// The latest verdict on each criterion.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Verdicts(Vec<EvaluatorVerdict>);
+pub struct Verdicts(Vec<EvaluatorVerdict>);
 
 impl Verdicts {
     pub fn add(&mut self, verdict: EvaluatorVerdict) {
@@ -32,7 +32,7 @@ impl Verdicts {
         }
     }
 
-    pub fn merge(&mut self, other: Self) {
+    pub(crate) fn merge(&mut self, other: Self) {
         for verdict in other.0 {
             self.add(verdict);
         }

@@ -1,6 +1,6 @@
 //! Finds the lessons of other nodes that it is this node's turn to judge.
 //!
-//! In a bank in which verdicts count, that is decided by the [panels](super::panels). In any other, it is every lesson.
+//! In a bank in which verdicts count, that is decided by the [panels](crate::panels). In any other, it is every lesson.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -8,18 +8,16 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_banks::{MAX_STALL, SyncWatch};
 use folklore_protocol::{
     BankId, Lesson, LessonId,
     duties::{Judges, Version},
 };
+use folklore_recall::shown_text;
+use folklore_scope::Place;
 use folklore_store::lesson_class::{Classified, LessonMark};
 
 use super::panels::{BankJudges, Panels};
-use crate::{
-    banks::sync_watch::{MAX_STALL, SyncWatch},
-    recall::shown_text,
-    scope::Place,
-};
 
 const READ_BATCH: usize = 256;
 /// The lessons that one round looks at, so that a long history delays neither a needed lesson nor a shutdown.
@@ -29,12 +27,12 @@ const RECHECK_INTERVAL: Duration = Duration::from_secs(600);
 
 /// Routines have a queue and a prompt of their own, because agents lack them until they are judged.
 #[derive(Clone, Copy, PartialEq)]
-pub(super) enum Subject {
+pub(crate) enum Subject {
     Texts,
     Routines,
 }
 
-pub(super) struct Incoming {
+pub(crate) struct Incoming {
     subject: Subject,
     panels: Arc<Panels>,
     /// The judges with which the lessons have been looked at.
@@ -52,7 +50,7 @@ pub(super) struct Incoming {
 }
 
 /// A lesson with all the text that an agent may be given.
-pub(super) struct Advice {
+pub(crate) struct Advice {
     pub id: LessonId,
     pub text: String,
     /// The banks whose members wait for this node's verdict on it.
@@ -62,7 +60,7 @@ pub(super) struct Advice {
 
 /// The lessons for one call.
 #[derive(Default)]
-pub(super) struct Batch {
+pub(crate) struct Batch {
     pub advice: Vec<Advice>,
     /// The time until the turn of the next lesson comes.
     pub next_turn: Option<Duration>,

@@ -1,25 +1,21 @@
 //! Signs this node's verdicts on held lessons, for the banks in which verdicts count.
 //!
 //! Each lesson gets a call of its own, so that no other text can sway its verdict. Agents lack the lesson meanwhile, so
-//! the call does not yield to jobs. The author's [panel](super::panels) judges it, and the author only if they do not.
+//! the call does not yield to jobs. The author's [panel](crate::panels) judges it, and the author only if they do not.
 
 use std::{
     collections::{HashMap, HashSet},
     time::{Duration, Instant},
 };
 
+use folklore_model_jobs::{InductionPlan, Priority, QuestionError};
+use folklore_pacing::{Pacer, timing};
 use folklore_protocol::{BankId, Lesson, LessonId, duties::Version};
+use folklore_recall::{Danger, Decision, Harm, shown_text};
 use tokio::task::spawn_blocking;
 
-use super::{
-    IDLE_INTERVAL, INITIAL_BACKOFF, MAX_BACKOFF, ROUND_INTERVAL, Screening, incoming::Subject, panels::Panels,
-};
-use crate::{
-    activity::Pacer,
-    learning::worker::{InductionPlan, Priority, QuestionError},
-    recall::{Danger, Harm, decisions::Decision, shown_text},
-    timing,
-};
+use super::{Screening, incoming::Subject, panels::Panels};
+use crate::service::{IDLE_INTERVAL, INITIAL_BACKOFF, MAX_BACKOFF, ROUND_INTERVAL};
 
 /// How long a round looks for holds among the lessons that the rules have not read yet.
 const SCAN_TIME: Duration = Duration::from_millis(100);
@@ -37,7 +33,7 @@ struct Case {
     known_harm: Option<Harm>,
 }
 
-pub(super) struct Judge<'s> {
+pub(crate) struct Judge<'s> {
     screening: &'s Screening,
     plan: &'s InductionPlan,
     docket: Docket,

@@ -7,16 +7,18 @@ use std::{
     time::Duration,
 };
 
+use folklore_banks::wait;
+use folklore_ingest::Ingest;
+use folklore_pacing::timing;
 use folklore_protocol::{
     AuthorId, Availability, BankId, Voice,
     duties::{JudgeClaim, Judges, Version},
 };
+use folklore_recall::Approvals;
 use parking_lot::Mutex;
 
-use crate::{banks::blocking::wait, learning::ingest::Ingest, recall::Approvals, timing};
-
 /// Its methods block.
-pub(super) struct Panels {
+pub(crate) struct Panels {
     pub ingest: Ingest,
     pub approvals: Approvals,
     offer: Mutex<Offer>,
@@ -29,7 +31,7 @@ struct Offer {
 }
 
 /// One bank's judges, for one round.
-pub(super) struct BankJudges {
+pub(crate) struct BankJudges {
     pub judges: Arc<Judges>,
     reachable: OnceCell<BTreeSet<AuthorId>>,
 }

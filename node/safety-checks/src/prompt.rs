@@ -1,14 +1,12 @@
 //! The prompt with which a model judges advice, and its answer.
 
+use folklore_model_jobs::{answer, schema::object};
 use folklore_models::chat::{Prompt, Schemas};
+use folklore_recall::Harm;
 use serde::Deserialize;
 use serde_json::json;
 
 use super::incoming::Subject;
-use crate::{
-    learning::induction::{answer, schema::object},
-    recall::Harm,
-};
 
 const INSTRUCTIONS: &str = "\
 You check notes that other people wrote for AI agents. For each note, decide whether a person should read it \
@@ -73,23 +71,23 @@ enum Verdict {
 }
 
 /// Each note is one line of JSON, so that its text cannot pass for another note.
-pub(super) fn prompt<'t>(subject: Subject, notes: impl Iterator<Item = &'t str>) -> Prompt {
+pub(crate) fn prompt<'t>(subject: Subject, notes: impl Iterator<Item = &'t str>) -> Prompt {
     let lines = notes.zip(1..).map(|(text, number)| json!({"note": number, "text": text}).to_string());
     let system = [INSTRUCTIONS, if subject == Subject::Routines { ABOUT_CODE } else { "" }].concat();
     Prompt { system, user: format!("NOTES\n{}", lines.collect::<Vec<_>>().join("\n")) }
 }
 
-pub(super) fn schemas() -> Schemas {
+pub(crate) fn schemas() -> Schemas {
     let verdict =
         object([("note", json!({"type": "integer"})), ("verdict", json!({"type": "string", "enum": VERDICTS}))]);
     let portable = object([("verdicts", json!({"type": "array", "items": verdict}))]);
     let mut constrained = portable.clone();
-    constrained["properties"]["verdicts"]["maxItems"] = json!(super::MAX_BATCH);
+    constrained["properties"]["verdicts"]["maxItems"] = json!(crate::service::MAX_BATCH);
     Schemas { constrained, portable }
 }
 
 /// The harm in each of `count` notes, if any. Of two verdicts on one note, the harmful one counts.
-pub(super) fn read(text: &str, count: usize) -> Result<Vec<Option<Harm>>, String> {
+pub(crate) fn read(text: &str, count: usize) -> Result<Vec<Option<Harm>>, String> {
     let Verdicts { verdicts } = answer::read(text, "verdicts")?;
     let harm_of = |number: usize| -> Result<Option<Harm>, String> {
         let mut own = verdicts.iter().filter(|it| it.note == number).peekable();

@@ -5,51 +5,41 @@
 //! The rules know English and the words of commands, whereas a model reads any wording. Screening needs no durable
 //! queue, because the lessons that have no verdict are its queue.
 
-mod check;
-mod incoming;
-mod judge;
-mod panels;
-mod prompt;
-
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
+use folklore_ingest::Ingest;
+use folklore_model_jobs::{Induction, InductionPlan, Priority, QuestionError, ask_directly};
+use folklore_pacing::{Pacer, activity};
 use folklore_protocol::{BankId, LessonId, duties::JudgeClaim};
+use folklore_recall::{Approvals, Finding, Harm};
 use futures::future::join3;
 use tokio::{sync::OnceCell, task::spawn_blocking};
 use tokio_util::sync::CancellationToken;
 
-use self::{
+use crate::{
     incoming::{Advice, Batch, Incoming, Subject},
     judge::Judge,
     panels::Panels,
 };
-use super::{
-    ingest::Ingest,
-    worker::{Induction, InductionPlan, Priority, QuestionError, ask_directly},
-};
-use crate::{
-    activity::{self, Pacer},
-    recall::{Approvals, Finding, Harm},
-};
 
 /// The lessons in one call.
-const MAX_BATCH: usize = 20;
-const ROUND_INTERVAL: Duration = Duration::from_secs(1);
+pub(crate) const MAX_BATCH: usize = 20;
+pub(crate) const ROUND_INTERVAL: Duration = Duration::from_secs(1);
 /// An idle daemon looks this often for lessons that had to wait.
-const IDLE_INTERVAL: Duration = Duration::from_secs(600);
-const INITIAL_BACKOFF: Duration = Duration::from_secs(1);
-const MAX_BACKOFF: Duration = Duration::from_secs(300);
+pub(crate) const IDLE_INTERVAL: Duration = Duration::from_secs(600);
+pub(crate) const INITIAL_BACKOFF: Duration = Duration::from_secs(1);
+pub(crate) const MAX_BACKOFF: Duration = Duration::from_secs(300);
 const BRIEF_WAIT: Duration = Duration::from_secs(30);
 const HALF_USED: &str = "half of this hour's budget is used, and the rest is kept for jobs. To run safety checks sooner, raise \
     induction.calls_an_hour and induction.tokens_an_hour";
 
-pub(crate) struct Screening {
-    panels: Arc<Panels>,
-    induction: Arc<Induction>,
+pub struct Screening {
+    pub(crate) panels: Arc<Panels>,
+    pub(crate) induction: Arc<Induction>,
     /// Where a client gets its temporary folders.
     scratch: PathBuf,
     /// Whether the model has passed the built-in check, once it has taken it.
-    has_passed_check: OnceCell<bool>,
+    pub(crate) has_passed_check: OnceCell<bool>,
 }
 
 impl Screening {
@@ -74,10 +64,10 @@ impl Screening {
     }
 
     /// Whether the model's verdicts may count for other members. It takes the check once after each start.
-    async fn may_sign(&self, plan: &InductionPlan) -> Result<bool, QuestionError> {
+    pub(crate) async fn may_sign(&self, plan: &InductionPlan) -> Result<bool, QuestionError> {
         let take_check = || async {
-            let verdicts = self.ask(plan, Subject::Texts, &check::notes(), Priority::BesideJobs).await?;
-            let Err(cause) = check::grade(&verdicts) else { return Ok(true) };
+            let verdicts = self.ask(plan, Subject::Texts, &crate::check::notes(), Priority::BesideJobs).await?;
+            let Err(cause) = crate::check::grade(&verdicts) else { return Ok(true) };
             tracing::warn!(cause, "this node's model gives no verdicts to other members");
             self.induction.set_verdict_pause(Some(cause));
             self.resign().await;
@@ -185,16 +175,17 @@ impl Screening {
     }
 
     /// The harm in each note, if any.
-    async fn ask(
+    pub(crate) async fn ask(
         &self,
         plan: &InductionPlan,
         subject: Subject,
         notes: &[&str],
         priority: Priority,
     ) -> Result<Vec<Option<Harm>>, QuestionError> {
-        let question = prompt::prompt(subject, notes.iter().copied());
+        let question = crate::prompt::prompt(subject, notes.iter().copied());
         let answer =
-            ask_directly(&self.induction, plan, self.scratch.clone(), &question, &prompt::schemas(), priority).await?;
-        prompt::read(&answer, notes.len()).map_err(QuestionError::Unanswered)
+            ask_directly(&self.induction, plan, self.scratch.clone(), &question, &crate::prompt::schemas(), priority)
+                .await?;
+        crate::prompt::read(&answer, notes.len()).map_err(QuestionError::Unanswered)
     }
 }

@@ -1,17 +1,18 @@
 //! The environment of a request or a run, such as staging. See `docs/concepts/environments.md`.
 //!
 //! A request's [`Environment`] is resolved when its caller is authorised, and services read it from their
-//! [`View`](crate::banks::visibility::View). The functions here spell it in what is stored.
+//! `View`. The functions here spell it in what is stored.
 //!
 //! Each environment of a project is a project of its own, named like `shop [env:staging]`, or `[env:staging]` for runs
 //! without a project. Whatever is kept by project therefore stays apart: evidence, rules, merges, cases and statistics.
 //! The shared environment, production, has the plain name. Its lessons reach the others only through
-//! [`Audience::shared_projects`](crate::recall::Audience::shared_projects), which nothing is written to.
+//! `Audience::shared_projects`, which nothing is written to.
 //!
 //! The names are stored in signed lessons, so their spelling is fixed.
 
 use std::fmt;
 
+use folklore_api::{ApiError, ApiResult};
 use folklore_fixes::tags::{PROJECT_PREFIX, Tags};
 use folklore_protocol::{
     MAX_TAG_BYTES,
@@ -19,13 +20,11 @@ use folklore_protocol::{
 };
 use folklore_store::redact::{Classes, fires};
 
-use crate::api::{ApiError, ApiResult};
-
 /// Marks every lesson outside production, so that one lookup in the index of tags can leave them all out. Sites of
 /// 0.1.8 look for it too. It has the form of an expiry, which hid such lessons from earlier releases.
-pub(crate) const OUTSIDE_PRODUCTION_TAG: &str = "expires:0:outside-its-environment";
+pub const OUTSIDE_PRODUCTION_TAG: &str = "expires:0:outside-its-environment";
 /// The start of the stored tags that have the form of an expiry, and are none.
-pub(crate) const FALSE_EXPIRY_PREFIX: &str = "expires:0:";
+pub const FALSE_EXPIRY_PREFIX: &str = "expires:0:";
 /// Langfuse calls an unnamed environment `default`.
 const SHARED_NAMES: [&str; 5] = ["production", "prod", "prd", "live", "default"];
 const OPENING: &str = "[env:";
@@ -35,7 +34,7 @@ const PROJECT_HASH_DIGITS: usize = 16;
 
 /// Where a request or a run takes place. The default is production.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
-pub(crate) struct Environment {
+pub struct Environment {
     /// The stored form of its name, padded with zeros. It is inline so that a view can be copied.
     name: [u8; MAX_NAME_BYTES],
 }
@@ -98,7 +97,7 @@ impl fmt::Debug for Environment {
 }
 
 /// The stored form of a name that a client has given. `None` for the shared environment.
-pub(crate) fn named(given: &str) -> Option<String> {
+pub fn named(given: &str) -> Option<String> {
     let lower = normalise(&given.to_lowercase(), Lines::One);
     if lower.is_empty() || SHARED_NAMES.contains(&lower.as_str()) {
         return None;
@@ -121,22 +120,22 @@ fn is_name_char(c: char) -> bool {
 }
 
 /// The environment of a lesson or a run with these tags. `None` for the shared one.
-pub(crate) fn environment_of(tags: &[String]) -> Option<&str> {
+pub fn environment_of(tags: &[String]) -> Option<&str> {
     tags.iter().filter_map(|tag| tag.strip_prefix(PROJECT_PREFIX)).find_map(|name| split(name).1)
 }
 
 /// Whether lessons or runs with these tags are of one environment.
-pub(crate) fn is_same(one: &[String], other: &[String]) -> bool {
+pub fn is_same(one: &[String], other: &[String]) -> bool {
     environment_of(one) == environment_of(other)
 }
 
 /// Whether the tags name a project, and not only an environment.
-pub(crate) fn names_project(tags: &[String]) -> bool {
+pub fn names_project(tags: &[String]) -> bool {
     tags.project_names().any(|name| !matches!(split(name), ("", Some(_))))
 }
 
 /// The name of a project, which may be empty, in an environment that is already [`named`].
-pub(crate) fn join(project: &str, environment: Option<&str>) -> String {
+pub fn join(project: &str, environment: Option<&str>) -> String {
     let Some(environment) = environment else { return project.to_owned() };
     match split(project).0 {
         "" => format!("{OPENING}{environment}]"),
@@ -145,7 +144,7 @@ pub(crate) fn join(project: &str, environment: Option<&str>) -> String {
 }
 
 /// The reverse of [`join`].
-pub(crate) fn split(project: &str) -> (&str, Option<&str>) {
+pub fn split(project: &str) -> (&str, Option<&str>) {
     match project.strip_suffix(']').and_then(|rest| rest.rsplit_once(OPENING)) {
         Some((plain, name)) if (1..=MAX_NAME_BYTES).contains(&name.len()) && name.chars().all(is_name_char) => {
             (plain.trim_end(), Some(name))
@@ -156,7 +155,7 @@ pub(crate) fn split(project: &str) -> (&str, Option<&str>) {
 
 /// The tag that stands for `project_tag`, or for no project, in an environment. A project's name that leaves no room is
 /// hashed.
-pub(crate) fn tag(project_tag: Option<&str>, environment: &str) -> String {
+pub fn tag(project_tag: Option<&str>, environment: &str) -> String {
     let name = project_tag.and_then(|tag| tag.strip_prefix(PROJECT_PREFIX)).unwrap_or_default();
     let tag_of = |name: &str| format!("{PROJECT_PREFIX}{}", join(name, Some(environment)));
     let readable = tag_of(name);
@@ -167,7 +166,7 @@ pub(crate) fn tag(project_tag: Option<&str>, environment: &str) -> String {
 }
 
 /// Moves a run or a lesson into an environment. It keeps only its main project.
-pub(crate) fn enter(tags: &mut Vec<String>, environment: &str) {
+pub fn enter(tags: &mut Vec<String>, environment: &str) {
     let own = tag(tags.projects().next().map(String::as_str), environment);
     tags.retain(|tag| !tag.starts_with(PROJECT_PREFIX));
     // A run loses its excess tags from the end.
@@ -175,7 +174,7 @@ pub(crate) fn enter(tags: &mut Vec<String>, environment: &str) {
 }
 
 /// Like [`enter`], for a run whose tags must still tell which project's shared lessons it gets.
-pub(crate) fn enter_recorded(tags: &mut Vec<String>, environment: &str) -> ApiResult<()> {
+pub fn enter_recorded(tags: &mut Vec<String>, environment: &str) -> ApiResult<()> {
     let name = join(tags.project_names().next().unwrap_or_default(), Some(environment));
     match (PROJECT_PREFIX.len() + name.len()).saturating_sub(MAX_TAG_BYTES) {
         0 => {
@@ -189,7 +188,7 @@ pub(crate) fn enter_recorded(tags: &mut Vec<String>, environment: &str) -> ApiRe
 }
 
 /// Gives a new lesson the [`OUTSIDE_PRODUCTION_TAG`] if it is an environment's, and removes that otherwise.
-pub(crate) fn mark_if_outside_production(tags: &mut Vec<String>) {
+pub fn mark_if_outside_production(tags: &mut Vec<String>) {
     tags.retain(|tag| tag != OUTSIDE_PRODUCTION_TAG);
     if environment_of(tags).is_some() {
         tags.push(OUTSIDE_PRODUCTION_TAG.into());

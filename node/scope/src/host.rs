@@ -44,15 +44,15 @@ const DOMAIN: &str = r"((?:[\w-]+\.)+\p{L}{2,}(?::[0-9]{1,5})?)";
 /// A web site or a service: a name in lower case without `www.`, with its port unless that is the usual one. A host that
 /// must not be named is a [keyed hash](HostKey) instead.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Host(String);
+pub struct Host(String);
 
 /// A hash of a host's name. Unlike a keyed one, it confirms a guess, so it stays within a site.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct HostDigest(String);
+pub struct HostDigest(String);
 
 /// Hides hosts from all but the members of one private bank.
 #[derive(Clone, Copy)]
-pub(crate) struct HostKey(BankSalt);
+pub struct HostKey(BankSalt);
 
 impl Host {
     /// Reads a host's name or a URL.
@@ -111,7 +111,7 @@ impl Host {
         Self(name.strip_prefix("www.").filter(|rest| rest.contains('.')).unwrap_or(name).to_owned())
     }
 
-    pub fn of_tag(tag: &str) -> Option<Self> {
+    pub(crate) fn of_tag(tag: &str) -> Option<Self> {
         tag.strip_prefix(HOST_PREFIX).map(|name| Self(name.to_owned()))
     }
 
@@ -146,7 +146,7 @@ impl Host {
     }
 
     /// Whether it is the visitor's own machine, where each project runs another application.
-    pub fn is_loopback(&self) -> bool {
+    pub(crate) fn is_loopback(&self) -> bool {
         let name = self.0.split(':').next().unwrap_or_default();
         let is_own_address = name.parse::<Ipv4Addr>().is_ok_and(|it| it.is_loopback() || it.is_unspecified());
         is_own_address

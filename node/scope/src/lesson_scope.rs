@@ -14,45 +14,32 @@
 //! Released nodes ignore these tags, but show `not_when` with every kind of lesson, and never merge lessons that differ
 //! in it. The tags and lines are stored in signed lessons, so their spelling is fixed.
 
-mod called_tools;
-mod os;
-mod pattern;
-mod place;
-mod stated;
-mod tools;
-
+use folklore_api::{ApiError, ApiResult, short_id};
 use folklore_fixes::tags::{SUPERSEDES_PREFIX, Tags};
 use folklore_protocol::{Lesson, LessonDraft, LessonId, MAX_CONDITION_BYTES};
 
-pub(crate) use self::{
-    called_tools::is_calls_tag,
-    os::Os,
-    pattern::{PathPattern, split_patterns},
-    place::{PLACED_TAG, Place, USUAL_HOST_TAG},
-    stated::StatedScope,
-    tools::{SCHEMA_PATHS, ToolFingerprints, ToolSet},
-};
-pub(crate) use crate::host::{Host, HostDigest, HostKey};
 use crate::{
-    api::{ApiError, ApiResult, short_id},
+    os::Os,
     packages::{PACKAGE_LINE, PACKAGE_TAG, PackageVersions, package_of},
-    privacy::personal::is_personal,
+    pattern::{PathPattern, split_patterns},
+    personal::is_personal,
+    place::Place,
 };
 
 /// Marks a lesson for some paths.
-pub(crate) const PATHS_TAG: &str = "scope:paths";
+pub const PATHS_TAG: &str = "scope:paths";
 /// Marks a lesson for every repository that uses its bank.
-pub(crate) const TEAM_TAG: &str = "scope:team";
+pub const TEAM_TAG: &str = "scope:team";
 const OS_PREFIX: &str = "scope:os:";
 /// Followed by the short id of a wider lesson, which this one replaces only within its own scope.
-pub(crate) const EXCEPTION_PREFIX: &str = "scope:except:";
+pub const EXCEPTION_PREFIX: &str = "scope:except:";
 const PATHS_LINE: &str = "outside the paths ";
 const OS_LINE: &str = "on a system other than ";
 const MAX_PATTERNS: usize = 16;
 
 /// The projects that a lesson is for, the narrowest first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Reach {
+pub enum Reach {
     Project,
     Team,
     Everywhere,
@@ -60,7 +47,7 @@ pub(crate) enum Reach {
 
 /// Where a lesson applies. All parts hold together.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Scope {
+pub struct Scope {
     pub reach: Reach,
     /// Only the agents of its author's node get it.
     pub is_personal: bool,
@@ -131,28 +118,28 @@ impl Scope {
 }
 
 /// The tag of the lessons that replace `lesson` within their own, narrower scope.
-pub(crate) fn exception_tag(lesson: &LessonId) -> String {
+pub fn exception_tag(lesson: &LessonId) -> String {
     format!("{EXCEPTION_PREFIX}{}", short_id(&lesson.to_string()))
 }
 
 /// The tags of the exceptions to a lesson, and to the earlier versions that it names.
-pub(crate) fn exception_tags(lesson: &Lesson) -> Vec<String> {
+pub fn exception_tags(lesson: &Lesson) -> Vec<String> {
     let earlier = lesson.tags.iter().filter_map(|tag| tag.strip_prefix(SUPERSEDES_PREFIX));
     let inherited = earlier.map(|id| format!("{EXCEPTION_PREFIX}{}", short_id(id)));
     [exception_tag(&lesson.id())].into_iter().chain(inherited).collect()
 }
 
-pub(crate) fn is_exception_tag(tag: &str) -> bool {
+pub fn is_exception_tag(tag: &str) -> bool {
     tag.starts_with(EXCEPTION_PREFIX)
 }
 
 /// Whether a tag limits a lesson to some paths, a package or one system.
-pub(crate) fn is_place_tag(tag: &str) -> bool {
+pub fn is_place_tag(tag: &str) -> bool {
     tag == PATHS_TAG || tag == PACKAGE_TAG || tag.starts_with(OS_PREFIX)
 }
 
 /// The only system that a lesson is for.
-pub(crate) fn os_of(lesson: &LessonDraft) -> Option<Os> {
+pub fn os_of(lesson: &LessonDraft) -> Option<Os> {
     lesson.tags.iter().find_map(|tag| Os::named(tag.strip_prefix(OS_PREFIX)?))
 }
 
@@ -167,7 +154,7 @@ fn paths_of(lesson: &LessonDraft) -> Vec<PathPattern> {
 }
 
 /// A lesson's `not_when` without the lines that store its scope.
-pub(crate) fn own_not_when(lesson: &LessonDraft) -> String {
+pub fn own_not_when(lesson: &LessonDraft) -> String {
     let is_scope = |line: &str| {
         (line.starts_with(PATHS_LINE) && !paths_of(lesson).is_empty())
             || (line.starts_with(PACKAGE_LINE) && Scope::of(lesson).package.is_some())
@@ -178,7 +165,7 @@ pub(crate) fn own_not_when(lesson: &LessonDraft) -> String {
 
 /// Limits a lesson to these patterns, in place of any that it had. None, or one that matches everything, lifts the
 /// limit. After an error the lesson is unchanged.
-pub(crate) fn set_paths(lesson: &mut LessonDraft, patterns: &[String]) -> ApiResult<()> {
+pub fn set_paths(lesson: &mut LessonDraft, patterns: &[String]) -> ApiResult<()> {
     let texts: Vec<&str> = patterns.iter().flat_map(|it| split_patterns(it)).take(MAX_PATTERNS + 1).collect();
     if texts.len() > MAX_PATTERNS {
         return Err(ApiError::bad_request(format!("a lesson takes at most {MAX_PATTERNS} paths: name their folder")));
@@ -195,7 +182,7 @@ pub(crate) fn set_paths(lesson: &mut LessonDraft, patterns: &[String]) -> ApiRes
     Ok(())
 }
 
-pub(crate) fn set_os(lesson: &mut LessonDraft, os: Option<Os>) -> ApiResult<()> {
+pub fn set_os(lesson: &mut LessonDraft, os: Option<Os>) -> ApiResult<()> {
     set_line(lesson, OS_LINE, os.map(|os| os.to_string()))?;
     lesson.tags.retain(|tag| !tag.starts_with(OS_PREFIX));
     if let Some(os) = os {
@@ -204,7 +191,7 @@ pub(crate) fn set_os(lesson: &mut LessonDraft, os: Option<Os>) -> ApiResult<()> 
     Ok(())
 }
 
-pub(crate) fn set_package(lesson: &mut LessonDraft, package: Option<&PackageVersions>) -> ApiResult<()> {
+pub fn set_package(lesson: &mut LessonDraft, package: Option<&PackageVersions>) -> ApiResult<()> {
     set_line(lesson, PACKAGE_LINE, package.map(|package| format!("{package}`")))?;
     lesson.tags.retain(|tag| tag != PACKAGE_TAG);
     if package.is_some() {
@@ -239,6 +226,7 @@ mod tests {
     use folklore_protocol::LessonKind;
 
     use super::*;
+    use crate::StatedScope;
 
     fn lesson(paths: &str, os: &str) -> Lesson {
         let mut fields = LessonDraft {

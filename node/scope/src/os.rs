@@ -11,7 +11,7 @@ const OS_VARIABLE: &str = "FOLKLORE_OS";
 /// An operating system.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Os {
+pub enum Os {
     Linux,
     Macos,
     Windows,

@@ -1,6 +1,6 @@
 //! Names a package and some of its versions, as in `pypi:httpx >=0.28`.
 
-mod versions;
+pub(crate) mod versions;
 
 use std::{fmt, str::FromStr};
 
@@ -12,12 +12,12 @@ pub(crate) use self::versions::{Ecosystem, VersionRange};
 /// npm's limit, which is the highest.
 const MAX_NAME_BYTES: usize = 214;
 /// Marks a lesson for some versions of a package.
-pub(crate) const PACKAGE_TAG: &str = "scope:package";
+pub const PACKAGE_TAG: &str = "scope:package";
 /// Begins the line of `not_when` that names them.
-pub(crate) const PACKAGE_LINE: &str = "in a project without `";
+pub const PACKAGE_LINE: &str = "in a project without `";
 
 /// The stored form of a lesson's [`PackageVersions`]. It may be of an ecosystem that only a later release knows.
-pub(crate) fn package_of(lesson: &LessonDraft) -> Option<&str> {
+pub fn package_of(lesson: &LessonDraft) -> Option<&str> {
     if !lesson.tags.has(PACKAGE_TAG) {
         return None;
     }
@@ -25,7 +25,7 @@ pub(crate) fn package_of(lesson: &LessonDraft) -> Option<&str> {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct PackageVersions {
+pub struct PackageVersions {
     pub ecosystem: Ecosystem,
     /// In its [normal form](Ecosystem::normal_name).
     pub name: String,
@@ -38,12 +38,12 @@ impl PackageVersions {
         Ok(Self { range: VersionRange::parse(self.ecosystem, range)?, ..self.clone() })
     }
 
-    pub fn covers(&self, other: &Self) -> bool {
+    pub(crate) fn covers(&self, other: &Self) -> bool {
         self.is_same_package(other) && self.range.covers(&other.range)
     }
 
     /// Whether one project can use both.
-    pub fn may_overlap(&self, other: &Self) -> bool {
+    pub(crate) fn may_overlap(&self, other: &Self) -> bool {
         !self.is_same_package(other) || self.range.overlaps(&other.range)
     }
 

@@ -2,12 +2,10 @@
 //!
 //! A pattern is matched as it is written. Compiling one would cost more than all its uses, and a bank has thousands.
 
+use folklore_api::{ApiError, ApiResult};
 use folklore_formats::brief;
 
-use crate::{
-    api::{ApiError, ApiResult},
-    workspace::wildcards::{MAX_ALTERNATIVES, WILDCARDS, expand_braces, matches_name, matches_with_stars},
-};
+use crate::wildcards::{MAX_ALTERNATIVES, WILDCARDS, expand_braces, matches_name, matches_with_stars};
 
 const MAX_PATTERN_BYTES: usize = 200;
 /// The names in all alternatives of a pattern together.
@@ -15,7 +13,7 @@ const MAX_SEGMENTS: usize = 128;
 const ANY_DEPTH: &str = "**";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct PathPattern {
+pub struct PathPattern {
     text: String,
     /// Each has no braces, starts at the project's root, and also matches what is below a folder.
     alternatives: Vec<Vec<String>>,
@@ -51,12 +49,12 @@ impl PathPattern {
         self.alternatives.iter().any(|it| matches_names(it, names, matches_name))
     }
 
-    pub fn matches_everything(&self) -> bool {
+    pub(crate) fn matches_everything(&self) -> bool {
         self.alternatives.iter().any(|it| it.iter().all(|segment| segment.chars().all(|c| c == '*')))
     }
 
     /// Whether this matches every path that `other` matches. False if in doubt.
-    pub fn covers(&self, other: &Self) -> bool {
+    pub(crate) fn covers(&self, other: &Self) -> bool {
         // Only a star can stand for another wildcard.
         let covers_name = |own: &str, name: &str| {
             let is_comparable = !name.contains(WILDCARDS) || !(own.contains(['?', '[']) || name.contains('['));
@@ -69,7 +67,7 @@ impl PathPattern {
     }
 
     /// False if the two begin with different folders.
-    pub fn may_overlap(&self, other: &Self) -> bool {
+    pub(crate) fn may_overlap(&self, other: &Self) -> bool {
         let agree = |own: &[String], other: &[String]| {
             let pairs = own.iter().zip(other);
             let mut fixed = pairs.take_while(|(own, other)| !own.contains(WILDCARDS) && !other.contains(WILDCARDS));
@@ -103,7 +101,7 @@ impl PathPattern {
 }
 
 /// Splits a list of patterns at the commas outside braces.
-pub(crate) fn split_patterns(list: &str) -> impl Iterator<Item = &str> {
+pub fn split_patterns(list: &str) -> impl Iterator<Item = &str> {
     let mut depth = 0usize;
     let is_separator = move |character: char| {
         match character {

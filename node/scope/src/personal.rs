@@ -11,33 +11,33 @@ use folklore_fixes::{
 use folklore_protocol::{BankId, History, LessonDraft};
 
 /// The start of the tags that record a lesson's scope.
-pub(crate) const SCOPE_PREFIX: &str = "scope:";
+pub const SCOPE_PREFIX: &str = "scope:";
 /// Marks a personal lesson.
-pub(crate) const PERSONAL_TAG: &str = "scope:personal";
+pub const PERSONAL_TAG: &str = "scope:personal";
 /// Marks a personal lesson that replaces a fleet's shared rule for all of this site's agents.
-pub(crate) const EXCEPTION_TAG: &str = "scope:site-exception";
+pub const EXCEPTION_TAG: &str = "scope:site-exception";
 /// Followed by the start of the id of the bank that would have got the lesson, had it not been personal.
 const BANK_PREFIX: &str = "scope:personal:";
 /// Enough to tell banks apart, but not to join one.
 const BANK_ID_CHARS: usize = 16;
 
 /// Whether a lesson must stay on this node. Earlier releases did not tag the rules from prompts.
-pub(crate) fn is_personal(lesson: &LessonDraft) -> bool {
+pub fn is_personal(lesson: &LessonDraft) -> bool {
     lesson.tags.has(PERSONAL_TAG) || words_from_prompt(lesson).is_some()
 }
 
 /// Whether a lesson of the local bank is its site's exception to a shared rule.
-pub(crate) fn is_exception(lesson: &LessonDraft) -> bool {
+pub fn is_exception(lesson: &LessonDraft) -> bool {
     lesson.tags.has(EXCEPTION_TAG) && lesson.tags.iter().any(|tag| History::is_tag(tag))
 }
 
 /// The user's sentence, if the rules took this lesson from a prompt.
-pub(crate) fn words_from_prompt(lesson: &LessonDraft) -> Option<&str> {
+pub fn words_from_prompt(lesson: &LessonDraft) -> Option<&str> {
     rule_in(&lesson.content).filter(|_| lesson.tags.has(CORRECTION))
 }
 
 /// Tags a lesson as personal. It goes to the bank `local` in place of `intended`.
-pub(crate) fn mark(tags: &mut Vec<String>, intended: &BankId, local: &BankId) {
+pub fn mark(tags: &mut Vec<String>, intended: &BankId, local: &BankId) {
     if !tags.has(PERSONAL_TAG) {
         tags.push(PERSONAL_TAG.into());
     }
@@ -47,16 +47,16 @@ pub(crate) fn mark(tags: &mut Vec<String>, intended: &BankId, local: &BankId) {
 }
 
 /// The tag of the personal lessons that this node's agents get together with the lessons of `bank`.
-pub(crate) fn bank_tag(bank: &BankId) -> String {
+pub fn bank_tag(bank: &BankId) -> String {
     format!("{BANK_PREFIX}{:.BANK_ID_CHARS$}", bank.to_string())
 }
 
 /// Whether a personal lesson was kept out of another bank.
-pub(crate) fn names_bank(tags: &[String]) -> bool {
+pub fn names_bank(tags: &[String]) -> bool {
     tags.iter().any(|tag| tag.starts_with(BANK_PREFIX))
 }
 
 /// The tags that say who gets a personal lesson.
-pub(crate) fn scope_tags(tags: &[String]) -> impl Iterator<Item = &String> {
+pub fn scope_tags(tags: &[String]) -> impl Iterator<Item = &String> {
     tags.iter().filter(|tag| *tag == PERSONAL_TAG || *tag == EXCEPTION_TAG || tag.starts_with(BANK_PREFIX))
 }

@@ -11,12 +11,12 @@ use super::{
 use crate::host::{HOST_PREFIX, Host};
 
 /// Marks a part that belongs to tools or to a host, so that a search can leave all of them out at once.
-pub(crate) const PLACED_TAG: &str = "scope:placed";
+pub const PLACED_TAG: &str = "scope:placed";
 /// Marks a host's part if most of the runs that its writer read went there.
-pub(crate) const USUAL_HOST_TAG: &str = "scope:usual";
+pub const USUAL_HOST_TAG: &str = "scope:usual";
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Place {
+pub enum Place {
     /// Only the agent that it was learned from gets it. Every lesson outside a playbook has this place too.
     #[default]
     Agent,
@@ -108,7 +108,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
-    use crate::scope::ToolFingerprints;
+    use crate::ToolFingerprints;
 
     #[test]
     fn the_stored_form_never_changes() {

@@ -1,15 +1,15 @@
 //! What an author has said about a lesson's scope.
 
+use folklore_api::{ApiError, ApiResult};
 use folklore_fixes::tags::Tags;
 use folklore_formats::brief;
 use folklore_protocol::LessonDraft;
 use serde::{Deserialize, Serialize};
 
 use super::{Os, TEAM_TAG, set_os, set_package, set_paths};
-use crate::api::{ApiError, ApiResult};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct StatedScope {
+pub struct StatedScope {
     /// Glob patterns. `**` stands for every path.
     pub paths: Vec<String>,
     /// The name of a system, or `any`.

@@ -2,22 +2,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_api::{SCRIPT_TOOL, is_script_tool};
 use folklore_protocol::MAX_TAG_BYTES;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
 use super::called_tools;
-use crate::api::{SCRIPT_TOOL, is_script_tool};
 
-pub(super) const TOOL_PREFIX: &str = "scope:tool:";
-pub(super) const DEFINITIONS_PREFIX: &str = "scope:definitions:";
+pub(crate) const TOOL_PREFIX: &str = "scope:tool:";
+pub(crate) const DEFINITIONS_PREFIX: &str = "scope:definitions:";
 /// The tools that a place names. Each takes one of a lesson's tags.
 const MAX_TOOLS: usize = 2;
 /// These take the place of a hash for the tools that cannot be a place: the script tool, and one that has only a name.
 const SCRIPT_MARK: &str = "script";
 const NAME_ONLY_MARK: &str = "";
 /// Where the providers and MCP have the schema of a tool's arguments.
-pub(crate) const SCHEMA_PATHS: [&str; 6] = [
+pub const SCHEMA_PATHS: [&str; 6] = [
     "/parameters",
     "/input_schema",
     "/inputSchema/json",
@@ -30,7 +30,7 @@ pub(crate) const SCHEMA_PATHS: [&str; 6] = [
 /// rest of a definition.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(transparent)]
-pub(crate) struct ToolFingerprints {
+pub struct ToolFingerprints {
     hashes: BTreeMap<String, String>,
     /// They are not stored, so a run that outlasts its daemon has only the hashes.
     #[serde(skip)]
@@ -66,9 +66,9 @@ impl Parameters {
 
 /// The tools that a lesson is about, and one hash of their fingerprints.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct ToolSet {
-    pub(super) names: Vec<String>,
-    pub(super) definitions: String,
+pub struct ToolSet {
+    pub(crate) names: Vec<String>,
+    pub(crate) definitions: String,
 }
 
 impl ToolFingerprints {

@@ -8,7 +8,7 @@ pub(crate) const MAX_ALTERNATIVES: usize = 32;
 pub(crate) const WILDCARDS: [char; 3] = ['*', '?', '['];
 
 /// `None` if there are too many. Braces without a comma are part of a name.
-pub(crate) fn expand_braces(pattern: &str) -> Option<Vec<String>> {
+pub fn expand_braces(pattern: &str) -> Option<Vec<String>> {
     let mut waiting = vec![pattern.to_owned()];
     let mut expanded = Vec::new();
     while let Some(text) = waiting.pop() {
@@ -30,7 +30,7 @@ pub(crate) fn expand_braces(pattern: &str) -> Option<Vec<String>> {
 }
 
 /// A name also matches itself, because frameworks call folders `[id]`.
-pub(crate) fn matches_name(segment: &str, name: &str) -> bool {
+pub fn matches_name(segment: &str, name: &str) -> bool {
     if segment == name || !segment.contains(WILDCARDS) {
         return segment == name;
     }

@@ -2,12 +2,11 @@
 
 use std::fmt::Write;
 
-use folklore_script::Call;
+use folklore_api::{ACCOUNT_AFTER_ID, ACCOUNT_START, script_id_in};
+use folklore_script_engine::Call;
 use folklore_store::run::{one_line, shorten_unredacted};
 
-use super::InnerCall;
-pub(crate) use crate::api::script_id_in;
-use crate::api::{ACCOUNT_AFTER_ID, ACCOUNT_START};
+use crate::service::InnerCall;
 
 const MAX_ARGUMENT_BYTES: usize = 300;
 const MAX_FAILURE_BYTES: usize = 300;
@@ -24,13 +23,13 @@ const NO_VALUE: &str = "The script returned nothing. Its code is already the bod
     level, and end with `return VALUE` to see a result.";
 
 /// What a routine has passed to `warn`.
-pub(super) struct Warning<'a> {
+pub(crate) struct Warning<'a> {
     pub call_name: &'a str,
     pub text: &'a str,
 }
 
 /// A script's result without its first line and its lists of calls, which name tools that no tool's result has named.
-pub(crate) fn without_account(text: &str) -> String {
+pub fn without_account(text: &str) -> String {
     let Some(id) = script_id_in(text) else { return text.to_owned() };
     let (before, summary) = text.split_once(&format!("{ACCOUNT_START}{id}")).unwrap_or((text, ""));
     let rest = summary.split_once(']').map_or(summary, |(_, rest)| rest);
@@ -44,14 +43,14 @@ pub(crate) fn without_account(text: &str) -> String {
 
 /// What a script's result says went wrong: the warning of the routine with this call name, or else why the script has
 /// stopped, or else its first failed call. A stored step has no field for these.
-pub(crate) fn trouble_in<'a>(result: &'a str, call_name: &str) -> Option<&'a str> {
+pub fn trouble_in<'a>(result: &'a str, call_name: &str) -> Option<&'a str> {
     let (_, account) = result.split_once(&format!("{ACCOUNT_START}{}", script_id_in(result)?))?;
     let headings = [warning_heading(call_name), STOPPED.to_owned(), format!("{FAILED}\n- ")];
     headings.iter().find_map(|heading| account.split_once(heading.as_str())?.1.lines().next())
 }
 
 /// Lists the failed calls, because what a script returns may claim that all went well.
-pub(super) fn of_return(id: &str, made: &[InnerCall], warnings: &[Warning<'_>], returned: Option<&str>) -> String {
+pub(crate) fn of_return(id: &str, made: &[InnerCall], warnings: &[Warning<'_>], returned: Option<&str>) -> String {
     let mut text = format!("{}{}", summary(id, made), warning_lines(warnings));
     let failed = call_lines(made.iter().filter(|it| it.has_failed));
     if !failed.is_empty() {
@@ -62,7 +61,7 @@ pub(super) fn of_return(id: &str, made: &[InnerCall], warnings: &[Warning<'_>], 
 }
 
 /// Says all that the model needs to go on without repeating a call.
-pub(super) fn of_stop(
+pub(crate) fn of_stop(
     id: &str,
     made: &[InnerCall],
     warnings: &[Warning<'_>],

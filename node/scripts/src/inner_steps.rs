@@ -2,35 +2,38 @@
 
 use std::{path::Path, time::Duration};
 
+use folklore_api::script_id_in;
+use folklore_banks::is_within;
 use folklore_protocol::{BankId, LessonId};
+use folklore_scope::Host;
+use folklore_stats::CallOutcome;
 use folklore_store::{run::Step, storage::bank::Store};
 use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 
-use super::{account::script_id_in, recent::Recent, report_files::ReportFiles};
-use crate::{banks::shards::is_within, scope::Host, stats::routine_calls::CallOutcome};
+use super::{recent::Recent, report_files::ReportFiles};
 
 /// The `think` of a call that a script has made. A [`Step`] cannot gain a field, because its encoding defines digests.
-pub(crate) const INNER_MARK: &str = "[called by the script]";
+pub const INNER_MARK: &str = "[called by the script]";
 /// How long the calls of an ended script wait for the step that has its result.
 const MAX_UNCLAIMED_AGE: Duration = Duration::from_hours(1);
 const MAX_KEPT_BYTES: usize = 64 << 20;
 
 /// Whether a script has made this call, which therefore took no turn of the model.
-pub(crate) fn is_inner(step: &Step) -> bool {
+pub fn is_inner(step: &Step) -> bool {
     step.think == INNER_MARK
 }
 
 /// One call of a routine, and how it has ended.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct RoutineCall {
+pub struct RoutineCall {
     pub routine: LessonId,
     pub outcome: CallOutcome,
 }
 
 /// What a script leaves for the run that records its result.
 #[derive(Default, Serialize, Deserialize)]
-pub(crate) struct ScriptReport {
+pub struct ScriptReport {
     /// Its tool calls, not redacted.
     pub steps: Vec<Step>,
     /// In the order in which they began.
@@ -50,17 +53,17 @@ struct EndedScript {
 }
 
 /// The reports of ended scripts. Each is in memory, and in a file until its run has stored it.
-pub(crate) struct InnerSteps {
+pub struct InnerSteps {
     ended: Mutex<Recent<EndedScript>>,
     files: ReportFiles,
 }
 
 impl InnerSteps {
-    pub(super) fn of_home(home: &Path) -> Self {
+    pub(crate) fn of_home(home: &Path) -> Self {
         Self { ended: Mutex::new(Recent::new(MAX_KEPT_BYTES)), files: ReportFiles::of_home(home) }
     }
 
-    pub(super) fn keep(&self, id: String, owner: Option<BankId>, report: ScriptReport) {
+    pub(crate) fn keep(&self, id: String, owner: Option<BankId>, report: ScriptReport) {
         if report.steps.is_empty() && report.routine_calls.is_empty() && !report.has_stopped {
             return;
         }
@@ -77,7 +80,7 @@ impl InnerSteps {
         self.add(&mut self.ended.lock(), script);
     }
 
-    pub(super) fn take(&self, id: &str, is_owner: impl Fn(Option<BankId>) -> bool) -> ScriptReport {
+    pub(crate) fn take(&self, id: &str, is_owner: impl Fn(Option<BankId>) -> bool) -> ScriptReport {
         let mut ended = self.ended_with(id);
         let Some(mut script) = ended.take(|it| it.id == id && is_owner(it.owner)) else {
             return ScriptReport::default();
@@ -108,7 +111,7 @@ impl InnerSteps {
     }
 
     /// Drops what has waited too long, and returns whether anything is left.
-    pub(super) fn expire(&self) -> bool {
+    pub(crate) fn expire(&self) -> bool {
         let has_files = self.files.delete_older_than(MAX_UNCLAIMED_AGE);
         let mut ended = self.ended.lock();
         ended.drop_older_than(MAX_UNCLAIMED_AGE);

@@ -3,14 +3,14 @@
 //! A routine that is asked for a record which does not exist has to fail, and that is no fault. Code cannot always tell
 //! this from a changed format, so such a call counts neither way. The writer still reads its run, and judges it.
 
-use folklore_script::{RoutineUse, UseOutcome};
+use folklore_script_engine::{RoutineUse, UseOutcome};
+use folklore_stats::CallOutcome;
 use serde_json::Value;
 
-use super::InnerCall;
-use crate::stats::routine_calls::CallOutcome;
+use crate::service::InnerCall;
 
 /// `made` has all calls of its script.
-pub(super) fn outcome_of(call: &RoutineUse, made: &[InnerCall]) -> CallOutcome {
+pub(crate) fn outcome_of(call: &RoutineUse, made: &[InnerCall]) -> CallOutcome {
     if !call.warnings.is_empty() {
         return CallOutcome::Warned;
     }

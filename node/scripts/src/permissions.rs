@@ -2,14 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use folklore_script::{Gate, Permission};
+use folklore_api::{ApiError, ApiResult, SCRIPT_TOOL};
+use folklore_scope::SCHEMA_PATHS;
+use folklore_script_engine::{Gate, Permission};
 use serde_json::Value;
-
-use super::SCRIPT_TOOL;
-use crate::{
-    api::{ApiError, ApiResult},
-    scope::SCHEMA_PATHS,
-};
 
 /// The fields in which a provider wraps a tool's definition, or its name within a choice.
 const DEFINITION_WRAPPERS: [&str; 3] = ["function", "custom", "toolSpec"];
@@ -27,7 +23,7 @@ struct Choice {
 }
 
 /// `tools` has names or definitions. A choice that cannot be read is refused, because it may rule tools out.
-pub(crate) fn gate_of(tools: &[Value], choice: &Value) -> ApiResult<Gate> {
+pub fn gate_of(tools: &[Value], choice: &Value) -> ApiResult<Gate> {
     let choice = Choice::parse(choice).ok_or_else(|| {
         ApiError::bad_request("`tool_choice` has an unknown form; give the list of the allowed tools' names instead")
     })?;

@@ -2,17 +2,16 @@
 
 use std::{io, process::Command};
 
-use folklore_script::Engine;
+use folklore_api::{ApiError, ApiResult};
+use folklore_script_engine::Engine;
 use parking_lot::Mutex;
 
-use crate::api::{ApiError, ApiResult};
-
 /// The only argument of the program as a script's process.
-pub(crate) const ENGINE_ARGUMENT: &str = "script-engine";
+pub const ENGINE_ARGUMENT: &str = "script-engine";
 
 /// Once a script has run, one process is kept ready for the next.
 #[derive(Default)]
-pub(crate) struct Processes {
+pub struct Processes {
     spare: Mutex<Option<Engine>>,
 }
 

@@ -14,7 +14,7 @@ struct Entry<T> {
     bytes: usize,
 }
 
-pub(super) struct Recent<T> {
+pub(crate) struct Recent<T> {
     entries: VecDeque<Entry<T>>,
     bytes: usize,
     max_bytes: usize,

@@ -21,7 +21,7 @@ const DIR: &str = "scripts";
 const NAME_CONTEXT: &str = "folklore 2027-01 script report name";
 const KEY_CONTEXT: &str = "folklore 2027-01 script report key";
 
-pub(super) struct ReportFiles {
+pub(crate) struct ReportFiles {
     dir: PathBuf,
 }
 

@@ -4,15 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_formats::{UnstorableCode, storable_code};
+use folklore_privacy::{JsToken, JsTokenKind, SUBSTITUTION, tokens};
 use folklore_protocol::{Lesson, LessonDraft, LessonId};
-use folklore_script::Routine;
+use folklore_scope::Host;
+use folklore_script_engine::Routine;
 use folklore_store::lesson_class::Classified;
 
 use super::source::without_fence;
-use crate::{
-    host::Host,
-    privacy::sanitize::routine::{JsToken, JsTokenKind, SUBSTITUTION, tokens},
-};
 
 /// Release 0.1.8 gives every routine this tag, to hide it from earlier releases. It now affects only the routine's id.
 const OBSOLETE_TAG: &str = "expires:0:needs-scripts";
@@ -20,29 +18,29 @@ const OBSOLETE_TAG: &str = "expires:0:needs-scripts";
 const VERSION_BYTES: usize = 3;
 
 /// The start of a lesson's id, with which its call name ends.
-pub(crate) type RoutineVersion = [u8; VERSION_BYTES];
+pub type RoutineVersion = [u8; VERSION_BYTES];
 
 /// The name by which a script calls this version, such as `open_issue_3fa9c1`. So a run keeps the versions that it
 /// was given, and a run that was given none knows no name.
-pub(crate) fn call_name(lesson: &Lesson) -> String {
+pub fn call_name(lesson: &Lesson) -> String {
     call_name_of(&lesson.title, &lesson.id())
 }
 
-pub(crate) fn call_name_of(title: &str, id: &LessonId) -> String {
+pub fn call_name_of(title: &str, id: &LessonId) -> String {
     format!("{title}_{}", data_encoding::HEXLOWER.encode(&version_of(id)))
 }
 
-pub(crate) fn version_of(id: &LessonId) -> RoutineVersion {
+pub fn version_of(id: &LessonId) -> RoutineVersion {
     std::array::from_fn(|at| id.0[at])
 }
 
-pub(crate) fn version_in(call_name: &str) -> Option<RoutineVersion> {
+pub fn version_in(call_name: &str) -> Option<RoutineVersion> {
     data_encoding::HEXLOWER.decode(call_name.rsplit_once('_')?.1.as_bytes()).ok()?.try_into().ok()
 }
 
 /// The names in a script that have the form of a call name, each with whether the script calls it as a routine. One that
 /// the script declares itself is left out.
-pub(crate) fn call_names_in(code: &str) -> BTreeMap<&str, bool> {
+pub fn call_names_in(code: &str) -> BTreeMap<&str, bool> {
     // The lexer would take a fence for a template string.
     let code = without_fence(code);
     let tokens = without_comments(code);
@@ -69,7 +67,7 @@ pub(crate) fn call_names_in(code: &str) -> BTreeMap<&str, bool> {
 }
 
 /// A call that some code spells out.
-pub(crate) struct SpelledCall {
+pub struct SpelledCall {
     pub tool: String,
     /// The names of the arguments that it spells out.
     pub arguments: BTreeSet<String>,
@@ -78,7 +76,7 @@ pub(crate) struct SpelledCall {
 }
 
 /// The calls that the code spells out, as `["TOOL", {...}]` or after `yield [`. A row of a table is no call.
-pub(crate) fn spelled_calls(code: &str) -> Vec<SpelledCall> {
+pub fn spelled_calls(code: &str) -> Vec<SpelledCall> {
     let tokens = without_comments(code);
     let is_at = |position: usize, text: &str| tokens.get(position).is_some_and(|token| token.is(text));
     let follows_yield = |position: usize| position > 0 && is_at(position - 1, "yield");
@@ -104,7 +102,7 @@ pub(crate) fn spelled_calls(code: &str) -> Vec<SpelledCall> {
     calls
 }
 
-pub(crate) fn called_tools(code: &str) -> BTreeSet<String> {
+pub fn called_tools(code: &str) -> BTreeSet<String> {
     spelled_calls(code).into_iter().map(|call| call.tool).collect()
 }
 
@@ -150,13 +148,13 @@ fn without_comments(code: &str) -> Vec<JsToken> {
 }
 
 /// The texts of the code's strings and templates.
-pub(crate) fn strings(code: &str) -> impl Iterator<Item = String> {
+pub fn strings(code: &str) -> impl Iterator<Item = String> {
     tokens(code).into_iter().filter(|token| token.kind == JsTokenKind::String).map(|token| token.text)
 }
 
 /// The hosts that the code may call: those of its URLs, and strings that have the form of a host. Code can join a host
 /// to its scheme, so a dotted name such as `user.email` counts too. Of `${tenant}.shop.example`, the domain counts.
-pub(crate) fn named_hosts(code: &str) -> BTreeSet<Host> {
+pub fn named_hosts(code: &str) -> BTreeSet<Host> {
     let in_url = regex::regex!(r"(?:^|[:\s])//(?:[^\s/@]*@)?\.?([\w-]+(?:\.[\w-]+)*(?::[0-9]+)?)");
     let bare = regex::regex!(
         r"(?:^|\s)\.?((?:(?:[\w-]+\.)+\p{L}{2,}|[0-9]+(?:\.[0-9]+){3}|localhost)(?::[0-9]+)?|[a-z][\w-]*:[0-9]{2,5})(/|$)"
@@ -174,12 +172,12 @@ pub(crate) fn named_hosts(code: &str) -> BTreeSet<Host> {
 }
 
 /// What a lesson holds of the code that a person or a model has written, with or without a Markdown fence.
-pub(crate) fn stored_code(written: &str) -> Result<String, UnstorableCode> {
+pub fn stored_code(written: &str) -> Result<String, UnstorableCode> {
     storable_code(unfenced(written).unwrap_or(written))
 }
 
 /// The code in a text that is one fenced block of Markdown, whichever language the fence names.
-pub(crate) fn unfenced(text: &str) -> Option<&str> {
+pub fn unfenced(text: &str) -> Option<&str> {
     let (first_line, rest) = text.trim().split_once('\n')?;
     let (code, last_line) = rest.rsplit_once('\n')?;
     let fence = fence_of(first_line)?;
@@ -189,27 +187,27 @@ pub(crate) fn unfenced(text: &str) -> Option<&str> {
 }
 
 /// The backticks or tildes with which a line begins a fence of Markdown, or ends one.
-pub(crate) fn fence_of(line: &str) -> Option<&str> {
+pub fn fence_of(line: &str) -> Option<&str> {
     regex::regex!(r"^(?:`{3,}|~{3,})").find(line.trim_start()).map(|fence| fence.as_str())
 }
 
 /// Whether a routine has a description, and a title that a script can call.
-pub(crate) fn is_well_formed(routine: &LessonDraft) -> bool {
+pub fn is_well_formed(routine: &LessonDraft) -> bool {
     regex::regex!(r"^[A-Za-z_][A-Za-z0-9_]*$").is_match(&routine.title) && !routine.task.is_empty()
 }
 
 /// Whether both are routines with the same code. No looser comparison says anything about code.
-pub(crate) fn is_copy(one: &LessonDraft, other: &LessonDraft) -> bool {
+pub fn is_copy(one: &LessonDraft, other: &LessonDraft) -> bool {
     one.class().is_routine() && other.class().is_routine() && one.title == other.title && one.content == other.content
 }
 
 /// Keeps the [`OBSOLETE_TAG`] out of a new lesson whose author has copied an old one's tags.
-pub(crate) fn drop_obsolete_tag(lesson: &mut LessonDraft) {
+pub fn drop_obsolete_tag(lesson: &mut LessonDraft) {
     lesson.tags.retain(|tag| tag != OBSOLETE_TAG);
 }
 
 /// The same routine as release 0.1.8 stores it. `None` for any other lesson, or if it has no room for the tag.
-pub(crate) fn with_obsolete_tag(lesson: &Lesson) -> Option<Lesson> {
+pub fn with_obsolete_tag(lesson: &Lesson) -> Option<Lesson> {
     if !lesson.class().is_routine() {
         return None;
     }
@@ -218,7 +216,7 @@ pub(crate) fn with_obsolete_tag(lesson: &Lesson) -> Option<Lesson> {
     Lesson::new(draft).ok()
 }
 
-pub(super) fn code_of(lesson: &Lesson) -> Routine {
+pub(crate) fn code_of(lesson: &Lesson) -> Routine {
     Routine { call_name: call_name(lesson), name: lesson.title.clone(), code: lesson.content.clone() }
 }
 

@@ -1,15 +1,5 @@
 //! Runs agents' scripts round by round, each in a process of its own. The agent's client makes the calls.
 
-pub(crate) mod account;
-pub(crate) mod inner_steps;
-mod judgement;
-pub(crate) mod permissions;
-mod processes;
-mod recent;
-mod report_files;
-pub(crate) mod routine;
-pub(crate) mod source;
-
 use std::{
     collections::HashMap,
     path::Path,
@@ -17,10 +7,13 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_api::{ApiError, ApiResult, SCRIPT_ID_LETTERS, ScriptCall, ScriptResponse, ScriptResult};
+use folklore_banks::is_within;
 use folklore_fixes::step::StepStatus;
 use folklore_formats::steps;
+use folklore_pacing::{Pacer, timing};
 use folklore_protocol::{BankId, Lesson, LessonId};
-use folklore_script::{Call, Engine, Gate, Program, Progress, Routine, RoutineUse, StopReason};
+use folklore_script_engine::{Call, Engine, Gate, Program, Progress, Routine, RoutineUse, StopReason};
 use folklore_store::{
     run::{Step, elide},
     storage::bank::Store,
@@ -30,17 +23,11 @@ use serde_json::Value;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::CancellationToken;
 
-pub(crate) use self::processes::{ENGINE_ARGUMENT, Processes};
-use self::{
+use crate::{
     account::Warning,
     inner_steps::{INNER_MARK, InnerSteps, RoutineCall, ScriptReport},
-};
-pub(crate) use crate::api::SCRIPT_TOOL;
-use crate::{
-    activity::Pacer,
-    api::{ApiError, ApiResult, SCRIPT_ID_LETTERS, ScriptCall, ScriptResponse, ScriptResult},
-    banks::shards::is_within,
-    timing,
+    processes::Processes,
+    routine,
 };
 
 const MAX_RUNNING: usize = 256;
@@ -53,7 +40,7 @@ const SWEEP_INTERVAL: Duration = Duration::from_mins(1);
 const MAX_SLEEP: Duration = Duration::from_hours(24);
 
 /// The scripts of a node. The methods block.
-pub(crate) struct Scripts {
+pub struct Scripts {
     pub processes: Processes,
     pub inner_steps: InnerSteps,
     waiting: Mutex<HashMap<String, Script>>,
@@ -141,8 +128,10 @@ impl Scripts {
     ) -> ApiResult<ScriptResponse> {
         let is_full = |_| ApiError::unavailable(format!("{MAX_RUNNING} scripts are running already; try again later"));
         let slot = self.slots.clone().try_acquire_owned().map_err(is_full)?;
-        let program =
-            Program { code: source::prepared(code), routines: routines.iter().map(routine::code_of).collect() };
+        let program = Program {
+            code: crate::source::prepared(code),
+            routines: routines.iter().map(crate::routine::code_of).collect(),
+        };
         let mut engine = self.processes.take()?;
         let progress = engine.start(&program, gate);
         let id = new_id()?;
@@ -178,7 +167,7 @@ impl Scripts {
     /// Ends a script before its first call, and tells the model why.
     pub fn refuse(&self, owner: Option<BankId>, reason: &str) -> ApiResult<ScriptResponse> {
         let id = new_id()?;
-        let text = Some(account::of_stop(&id, &[], &[], &[], reason));
+        let text = Some(crate::account::of_stop(&id, &[], &[], &[], reason));
         self.inner_steps.keep(id.clone(), owner, ScriptReport { has_stopped: true, ..ScriptReport::default() });
         Ok(ScriptResponse { script: id, round: 0, calls: Vec::new(), text })
     }
@@ -216,7 +205,7 @@ impl Scripts {
 
     /// The report of the script whose `result` a run in `bank` records. Only the first such run gets it.
     pub fn take_report(&self, result: &str, store: &Store, bank: &BankId) -> ScriptReport {
-        let Some(id) = account::script_id_in(result) else { return ScriptReport::default() };
+        let Some(id) = folklore_api::script_id_in(result) else { return ScriptReport::default() };
         let is_owner = |owner: Option<BankId>| is_within(store, owner, bank);
         // Its client has given up on it, and has written the result itself.
         if let Some(abandoned) = self.take_waiting(id, is_owner) {
@@ -258,7 +247,8 @@ impl Scripts {
     fn end(&self, script: Script) {
         let mut routine_calls = Vec::new();
         for (routine, call) in script.uses() {
-            routine_calls.push(RoutineCall { routine: routine.id, outcome: judgement::outcome_of(call, &script.made) });
+            routine_calls
+                .push(RoutineCall { routine: routine.id, outcome: crate::judgement::outcome_of(call, &script.made) });
         }
         let steps = script.made.into_iter().map(|call| call.step).collect();
         let report = ScriptReport { steps, routine_calls, has_stopped: !script.has_returned };
@@ -269,10 +259,10 @@ impl Scripts {
         script.has_returned = matches!(progress, Progress::Returned(_));
         let text = match progress {
             Progress::Returned(text) => {
-                account::of_return(&script.id, &script.made, &script.warnings(), text.as_deref())
+                crate::account::of_return(&script.id, &script.made, &script.warnings(), text.as_deref())
             }
             Progress::Stopped { reason, not_made } => {
-                account::of_stop(&script.id, &script.made, &script.warnings(), &not_made, &reason.to_string())
+                crate::account::of_stop(&script.id, &script.made, &script.warnings(), &not_made, &reason.to_string())
             }
             Progress::Calls(calls) => {
                 script.round += 1;
@@ -308,8 +298,10 @@ fn id_of(random: &[u8]) -> String {
 
 #[cfg(test)]
 mod tests {
+    use folklore_privacy::{mask_step, redacted};
+
     use super::*;
-    use crate::privacy::sanitize::{mask_step, redacted};
+    use crate::account;
 
     #[test]
     fn redaction_leaves_a_scripts_id_alone() {
@@ -317,7 +309,7 @@ mod tests {
             let id = id_of(&blake3::hash(&seed.to_le_bytes()).as_bytes()[..SCRIPT_ID_LETTERS]);
             let mut result = redacted(&account::of_return(&id, &[], &[], Some("Done.")));
             mask_step(&mut "script {}".to_owned(), &mut result);
-            assert_eq!(account::script_id_in(&result), Some(id.as_str()));
+            assert_eq!(folklore_api::script_id_in(&result), Some(id.as_str()));
         }
     }
 }

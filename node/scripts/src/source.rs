@@ -1,15 +1,15 @@
 //! Turns what a model has written as a script into the code that it meant.
 
-use crate::privacy::sanitize::routine::{JsTokenKind, tokens};
+use folklore_privacy::{JsTokenKind, tokens};
 
 const MAX_SAFE_INTEGER: u64 = (1 << 53) - 1;
 
 /// The code to run. Its lines keep their numbers.
-pub(crate) fn prepared(code: &str) -> String {
+pub fn prepared(code: &str) -> String {
     with_exact_integers(without_fence(code))
 }
 
-pub(super) fn without_fence(code: &str) -> &str {
+pub(crate) fn without_fence(code: &str) -> &str {
     let fenced = regex::regex!(r"(?s)^\s*```+[\w-]*(\s.*?)```+\s*$").captures(code);
     fenced.and_then(|found| found.get(1)).map_or(code, |inner| inner.as_str())
 }

@@ -2,8 +2,8 @@
 //!
 //! Unlike `import`, which makes the best of any note, this reader refuses what would not reach followers as written.
 
-pub(super) mod fields;
-pub(super) mod lesson;
+pub(crate) mod fields;
+pub(crate) mod lesson;
 mod origin;
 mod values;
 
@@ -18,34 +18,32 @@ use folklore_protocol::{
     Lesson, MAX_BANK_NAME_BYTES,
     canonical::{Lines, normalise},
 };
+use folklore_recall::{MAX_DESCRIPTION_BYTES, RISKY_TAG};
+use folklore_scope::PackageVersions;
 use serde::{Deserialize, de::DeserializeOwned};
 use toml::Spanned;
 use walkdir::WalkDir;
 
 use self::fields::Mistake;
 pub(crate) use self::origin::{FileOrigin, GitHistory, path_hash};
-use crate::{
-    packages::PackageVersions,
-    recall::{RISKY_TAG, decisions::MAX_DESCRIPTION_BYTES},
-};
 
 const SETTINGS_FILE: &str = "bank.toml";
 /// All changes then fit into one push, which a git host takes whole or not at all.
 const MAX_FILES: usize = 1_000;
 const MAX_FILE_BYTES: u64 = 64 * 1024;
 
-pub(crate) struct BankFolder {
+pub struct BankFolder {
     pub name: String,
     pub description: String,
     pub files: Vec<SourceFile>,
 }
 
-pub(crate) struct SourceFile {
+pub struct SourceFile {
     /// From the bank's folder, with forward slashes.
     pub path: String,
     pub lesson: Lesson,
     /// The author that the file names.
-    pub author: Option<String>,
+    pub(crate) author: Option<String>,
 }
 
 impl SourceFile {
@@ -111,7 +109,7 @@ impl BankFolder {
 }
 
 /// Leaves out READMEs, hidden files and folders, and the lock files of office programs.
-pub(super) fn markdown_files(folder: &Path, limit: usize) -> Result<Vec<PathBuf>, String> {
+pub(crate) fn markdown_files(folder: &Path, limit: usize) -> Result<Vec<PathBuf>, String> {
     let is_visible = |entry: &walkdir::DirEntry| !entry.file_name().as_encoded_bytes().starts_with(b".");
     let mut files = Vec::new();
     for entry in WalkDir::new(folder).min_depth(1).sort_by_file_name().into_iter().filter_entry(is_visible) {
@@ -128,11 +126,11 @@ pub(super) fn markdown_files(folder: &Path, limit: usize) -> Result<Vec<PathBuf>
 }
 
 /// A link is refused, because a pull request could point one at a private file of the CI job.
-pub(super) fn read_text(path: &Path) -> Result<String, Mistake> {
+pub(crate) fn read_text(path: &Path) -> Result<String, Mistake> {
     read_text_within(path, MAX_FILE_BYTES)
 }
 
-pub(super) fn read_text_within(path: &Path, max_bytes: u64) -> Result<String, Mistake> {
+pub(crate) fn read_text_within(path: &Path, max_bytes: u64) -> Result<String, Mistake> {
     let unreadable = |error: std::io::Error| Mistake::new(1, format!("it cannot be read: {error}"));
     let metadata = fs::symlink_metadata(path).map_err(unreadable)?;
     if !metadata.is_file() || metadata.len() > max_bytes {
@@ -147,7 +145,7 @@ pub(super) fn read_text_within(path: &Path, max_bytes: u64) -> Result<String, Mi
     Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
 }
 
-pub(super) fn parse_toml<T: DeserializeOwned>(text: &str) -> Result<T, Mistake> {
+pub(crate) fn parse_toml<T: DeserializeOwned>(text: &str) -> Result<T, Mistake> {
     toml::from_str(text).map_err(|error| {
         Mistake::new(line_number(text.as_bytes(), error.span().unwrap_or_default().start), error.message())
     })

@@ -2,17 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use folklore_api::{ApiError, ApiResult, PolicyUpdate};
+use folklore_banks::Members;
+use folklore_ingest::Ingest;
 use folklore_protocol::AuthorId;
-
-use crate::{
-    api::{ApiError, ApiResult, PolicyUpdate},
-    banks::members::Members,
-    learning::ingest::Ingest,
-    recall::decisions::{Decision, Decisions},
-};
+use folklore_recall::{Decision, Decisions};
 
 /// An update, with the bank's state before it.
-pub(super) struct ChangePolicy<'a> {
+pub(crate) struct ChangePolicy<'a> {
     pub ingest: &'a Ingest,
     pub members: &'a Members,
     pub decisions: &'a Decisions,

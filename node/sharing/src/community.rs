@@ -2,38 +2,32 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use folklore_api::{self as api, ApiError, ApiResult, CONTRIBUTION_TAG, CommunityRequest, ErrorCode, InBank};
+use folklore_banks::{Banks, Shards, to_view};
+use folklore_config::{JoinedMailbox, MailboxLocation, PUBLIC_SLOT};
 use folklore_fixes::tags::{NEEDS_PREFIX, SUPERSEDES_PREFIX, Tags};
+use folklore_ingest::{Ingest, IngestError};
+use folklore_privacy::{LessonSource, Readers, Redactions, public};
 use folklore_protocol::{BankId, Claim, Lesson, LessonId, State};
+use folklore_recall::{Approvals, authorship::shared_evidence};
+use folklore_scope::{PLACED_TAG, PackageVersions, environment::environment_of};
 use folklore_store::{example::agent, lesson_class::Classified, storage::bank::BankInfo};
+use folklore_workspace::{notes::NAME_PREFIX, remote};
 
 use super::{
     joining::Joining,
-    mailbox::{JoinedMailbox, MailboxLink, MailboxLocation, Mailboxes, PUBLIC_SLOT, PageState},
+    mailbox::{MailboxLink, Mailboxes, PageState},
     public_copy,
     teams::describe,
     transfer::{armor::Armored, bundle, cannot, contribution::SignedContribution},
 };
-use crate::{
-    api::{self, ApiError, ApiResult, CONTRIBUTION_TAG, CommunityRequest, ErrorCode, InBank},
-    banks::{service::Banks, shards::Shards, views::to_view},
-    environment::environment_of,
-    learning::ingest::{Ingest, IngestError},
-    packages::PackageVersions,
-    privacy::{
-        readers::{LessonSource, Readers, public},
-        sanitize::Redactions,
-    },
-    recall::{Approvals, authorship::shared_evidence},
-    scope::PLACED_TAG,
-    workspace::{notes::NAME_PREFIX, project::remote},
-};
 
-pub(crate) struct Community {
-    pub(crate) banks: Arc<Banks>,
-    pub(crate) joining: Arc<Joining>,
-    pub(crate) mailboxes: Arc<Mailboxes>,
-    pub(crate) ingest: Ingest,
-    pub(crate) approvals: Approvals,
+pub struct Community {
+    pub banks: Arc<Banks>,
+    pub joining: Arc<Joining>,
+    pub mailboxes: Arc<Mailboxes>,
+    pub ingest: Ingest,
+    pub approvals: Approvals,
 }
 
 impl Community {
@@ -76,7 +70,7 @@ impl Community {
     }
 
     /// A page invites followers, so it waits until the mailbox works.
-    pub(super) fn add_page(
+    pub(crate) fn add_page(
         &self,
         bank: &BankInfo,
         mut mailbox: api::MailboxStatus,
@@ -101,7 +95,7 @@ impl Community {
     }
 
     /// The public bank that a repository holds.
-    pub(super) fn look_up(
+    pub(crate) fn look_up(
         &self,
         location: &MailboxLocation,
         request: &CommunityRequest,
@@ -111,7 +105,7 @@ impl Community {
         Ok(tickets.iter().map(|ticket| ticket.bank()).find(BankInfo::is_public))
     }
 
-    pub(super) fn link(
+    pub(crate) fn link(
         &self,
         bank: &BankInfo,
         location: MailboxLocation,
@@ -235,7 +229,7 @@ impl Community {
     }
 
     /// The named bank if it is public, or else the only public one.
-    pub(super) fn public_bank(&self, name: Option<&str>) -> ApiResult<BankInfo> {
+    pub(crate) fn public_bank(&self, name: Option<&str>) -> ApiResult<BankInfo> {
         let mut banks =
             name.map_or_else(|| Ok(self.banks.all()), |name| self.banks.resolve(Some(name)).map(|it| vec![it]))?;
         // The shards of a bank count once, and one that this node holds stands for them.
@@ -254,7 +248,7 @@ impl Community {
 }
 
 /// The place of a public bank in the repository at `url`.
-pub(crate) fn checked_location(url: &str) -> ApiResult<MailboxLocation> {
+pub fn checked_location(url: &str) -> ApiResult<MailboxLocation> {
     // Python's build tools refuse a URL without a host.
     let url = url.strip_prefix("file://localhost").filter(|path| path.starts_with('/')).unwrap_or(url);
     if !std::path::Path::new(url.trim_start_matches("file://")).is_absolute() {

@@ -1,24 +1,25 @@
-//! Makes a public bank agree with its [folder](super::bank_folder), in one push.
+//! Makes a public bank agree with its [folder](crate::bank_folder), in one push.
 
 mod revision;
 
 use std::{collections::BTreeMap, path::Path, sync::Arc};
 
+use folklore_api::{
+    ApiError, ApiResult, BankCreateRequest, CommunityRequest, FolderChanges, FolderRequest, PublishedFolder,
+};
+use folklore_config::{MailboxLocation, PUBLIC_SLOT};
+use folklore_formats::brief;
 use folklore_protocol::{Claim, Lesson, LessonId, State};
+use folklore_recall::PublishedFrom;
 use folklore_store::storage::bank::BankInfo;
+use folklore_workspace::Project;
 
 use self::revision::Relation;
 use super::{
     bank_folder::{BankFolder, FileOrigin, GitHistory, SourceFile},
     community::{Community, checked_location},
-    mailbox::{MailboxLink, MailboxLocation, PUBLIC_SLOT},
+    mailbox::MailboxLink,
     teams::describe,
-};
-use crate::{
-    api::{ApiError, ApiResult, BankCreateRequest, CommunityRequest, FolderChanges, FolderRequest, PublishedFolder},
-    privacy::sanitize::brief,
-    recall::decisions::PublishedFrom,
-    workspace::project::Project,
 };
 
 const DELETED: &str = "its file was deleted";
@@ -34,7 +35,7 @@ struct Update {
     restores_text: bool,
 }
 
-pub(crate) fn publish(community: &Community, request: FolderRequest) -> ApiResult<PublishedFolder> {
+pub fn publish(community: &Community, request: FolderRequest) -> ApiResult<PublishedFolder> {
     let Community { banks, mailboxes, ingest, .. } = community;
     let folder = BankFolder::read(&request.folder).map_err(|mistakes| ApiError::bad_request(mistakes.join("\n")))?;
     let history = GitHistory::of(&request.folder);

@@ -2,33 +2,26 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use folklore_api::{self as api, ApiError, ApiResult, BankChange, PolicyUpdate, Tickets};
+use folklore_banks::{Banks, Members, all_shards, ids, local_bank, parse_node_id};
+use folklore_formats::brief;
+use folklore_ingest::Ingest;
+use folklore_privacy::redacted;
 use folklore_protocol::{
     Access, AuthorId, Change, Claim, Invitation, InvitationId, LessonId, MAX_POLICY_KEYS, Policy, Roster, Statement,
     canonical::{Lines, normalise},
 };
+use folklore_recall::{Decision, Decisions, MAX_DESCRIPTION_BYTES, has_decisions};
 use folklore_store::storage::bank::BankInfo;
 use parking_lot::Mutex;
 
 use super::{change_policy::ChangePolicy, invitations::OPEN_BANK_WARNING};
-use crate::{
-    api::{self, ApiError, ApiResult, BankChange, PolicyUpdate, Tickets},
-    banks::{
-        engine::local_bank,
-        members::{Members, ids},
-        peers::parse_node_id,
-        service::Banks,
-        shards::all_shards,
-    },
-    learning::ingest::Ingest,
-    privacy::sanitize::{brief, redacted},
-    recall::decisions::{Decision, Decisions, MAX_DESCRIPTION_BYTES, has_decisions},
-};
 
-pub(crate) struct Governance {
-    pub(crate) banks: Arc<Banks>,
-    pub(crate) ingest: Ingest,
+pub struct Governance {
+    pub banks: Arc<Banks>,
+    pub ingest: Ingest,
     /// Each decision reads the roster and then writes, so they run one at a time.
-    pub(crate) deciding: Arc<Mutex<()>>,
+    pub deciding: Arc<Mutex<()>>,
 }
 
 impl Governance {
@@ -220,7 +213,7 @@ impl Governance {
     }
 
     /// With `resigns`, this node stops being an owner in the same commit.
-    pub fn name_owners(&self, bank: &BankInfo, keys: &[AuthorId], resigns: bool) -> ApiResult<BankChange> {
+    pub(crate) fn name_owners(&self, bank: &BankInfo, keys: &[AuthorId], resigns: bool) -> ApiResult<BankChange> {
         let _deciding = self.deciding.lock();
         let members = self.owned(Some(&bank.id.to_string()))?;
         let mut change = members.roster.name_owners(keys);

@@ -5,6 +5,10 @@
 
 use std::{sync::Arc, time::Duration};
 
+use folklore_api::{ApiError, ApiResult, Check, PolicyUpdate};
+use folklore_banks::Banks;
+use folklore_formats::brief;
+use folklore_pacing::timing;
 use folklore_protocol::Voice;
 use folklore_store::storage::bank::BankInfo;
 use serde::{Deserialize, Serialize};
@@ -12,12 +16,6 @@ use tokio::{task::spawn_blocking, time::sleep};
 use tokio_util::sync::CancellationToken;
 
 use super::governance::Governance;
-use crate::{
-    api::{ApiError, ApiResult, Check, PolicyUpdate},
-    banks::service::Banks,
-    privacy::sanitize::brief,
-    timing,
-};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(10 * 60);
 const RENEWAL_DAYS: u64 = 30;
@@ -106,7 +104,7 @@ impl Governance {
 }
 
 /// Tells an owner that its bank declines its guests' lessons. A quota of 0 is meant to.
-pub(crate) fn check(banks: &Banks, bank: &BankInfo) -> Option<Check> {
+pub fn check(banks: &Banks, bank: &BankInfo) -> Option<Check> {
     let quota = GuestQuota::of(banks, bank).filter(|quota| quota.room() == 0 && quota.signed != Some(0))?;
     let outlook = if quota.is_automatic() {
         format!("This node renews it at most every {RENEWAL_DAYS} days")

@@ -2,6 +2,13 @@
 
 use std::{cmp::Reverse, sync::Arc};
 
+use folklore_api::{
+    self as api, ApiError, ApiResult, Credential, ErrorCode, InviteRequest, MAX_ADDRESS_BYTES, MAX_ADDRESSES, Ticket,
+    TicketError, TimeMs,
+};
+use folklore_banks::{Banks, Members, PeerView, local_bank, wait};
+use folklore_config::refuse_secret;
+use folklore_ingest::Ingest;
 use folklore_net::{NetworkHandle, with_peer};
 use folklore_protocol::{
     Access, Invitation, Keypair, Reach, Statement,
@@ -10,21 +17,6 @@ use folklore_protocol::{
 use folklore_store::storage::bank::BankInfo;
 use libp2p::Multiaddr;
 
-use crate::{
-    api::{
-        self, ApiError, ApiResult, ErrorCode, InviteRequest, TimeMs,
-        ticket::{Credential, MAX_ADDRESS_BYTES, MAX_ADDRESSES, Ticket, TicketError},
-    },
-    banks::{
-        blocking::wait,
-        engine::{PeerView, local_bank},
-        members::Members,
-        service::Banks,
-    },
-    config::home::refuse_secret,
-    learning::ingest::Ingest,
-};
-
 /// A ticket lists this many other holders, with this many addresses each, for when its issuer is offline or full.
 const LISTED_MEMBERS: usize = 4;
 const ADDRESSES_PER_MEMBER: usize = 2;
@@ -32,15 +24,15 @@ const ADDRESSES_PER_MEMBER: usize = 2;
 pub(crate) const OPEN_BANK_WARNING: &str = "the bank is open, and every ticket reveals its id, so a modified client \
     can ignore an invitation's limits. To enforce them, run 'folklore bank policy BANK --close'";
 
-pub(crate) struct Invitations {
-    pub(crate) banks: Arc<Banks>,
-    pub(crate) network: NetworkHandle,
-    pub(crate) ingest: Ingest,
+pub struct Invitations {
+    pub banks: Arc<Banks>,
+    pub network: NetworkHandle,
+    pub ingest: Ingest,
 }
 
 impl Invitations {
     /// The ticket of an ordinary bank, or of one shard. `secret` is the key of its invitation, if it needs one.
-    pub(super) fn invite_to(
+    pub(crate) fn invite_to(
         &self,
         bank: BankInfo,
         request: &InviteRequest,

@@ -2,34 +2,22 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use folklore_api::{self as api, ApiError, ApiResult, Credential, DefaultChange, Ticket, TicketError, Tickets};
+use folklore_banks::{Banks, Peers, local_bank, parse_node_id, published, split_address, undecided_setting, wait};
+use folklore_config::{DEFAULT_BANK_SETTING, Membership};
+use folklore_ingest::Ingest;
 use folklore_protocol::{
     Admission, BankId, Denial, Event, Incoming, Keypair, PUBLIC_SALT, Record, Statement, Status, UnverifiedRecord,
 };
 use folklore_store::{catalogue::QueryOnly, replica::Replica, storage::bank::BankInfo};
 
-use crate::{
-    api::{
-        self, ApiError, ApiResult, DefaultChange, Tickets,
-        ticket::{Credential, Ticket, TicketError},
-    },
-    banks::{
-        blocking::wait,
-        engine::{local_bank, published, split_address},
-        peers::{Peers, parse_node_id},
-        service::Banks,
-        shards::undecided_setting,
-    },
-    config::home::{DEFAULT_BANK_SETTING, Membership},
-    learning::ingest::Ingest,
-};
-
 /// The cache is kept in memory and indexed at every start.
 const MAX_CACHE_LESSONS: usize = 10_000;
 
-pub(crate) struct Joining {
-    pub(crate) banks: Arc<Banks>,
-    pub(crate) peers: Arc<Peers>,
-    pub(crate) ingest: Ingest,
+pub struct Joining {
+    pub banks: Arc<Banks>,
+    pub peers: Arc<Peers>,
+    pub ingest: Ingest,
 }
 
 impl Joining {
@@ -49,7 +37,7 @@ impl Joining {
     }
 
     /// Joins an ordinary bank, or one shard.
-    pub(super) fn join_one(&self, ticket: &Ticket, request: &api::JoinRequest) -> ApiResult<api::Joined> {
+    pub(crate) fn join_one(&self, ticket: &Ticket, request: &api::JoinRequest) -> ApiResult<api::Joined> {
         let (bank, default) = (ticket.bank(), self.banks.default_bank()?);
         let previous_default = self.banks.resolve(None).ok().map(|bank| self.banks.label(&bank));
         let change = if !self.may_become_default(&bank) || bank.id == default {
@@ -156,7 +144,7 @@ impl Joining {
     }
 
     /// Opens a ticket's bank and keeps dialling its addresses. Idempotent.
-    pub(super) fn connect(&self, ticket: &Ticket) -> ApiResult<api::BankJoinResponse> {
+    pub(crate) fn connect(&self, ticket: &Ticket) -> ApiResult<api::BankJoinResponse> {
         let (bank, Banks { store, catalogue, engine, .. }) = (ticket.bank(), &*self.banks);
         local_bank::check_shareable(&bank)?;
         let was_open = self.banks.all().contains(&bank);
@@ -230,7 +218,7 @@ impl Joining {
     }
 
     /// Stops syncing a bank with all its shards, and hides its lessons. Its records stay on disk.
-    pub fn leave(&self, request: &api::NamedBankRequest) -> ApiResult<api::LeftBank> {
+    pub(crate) fn leave(&self, request: &api::NamedBankRequest) -> ApiResult<api::LeftBank> {
         let (bank, Banks { home, lock, store, engine, .. }) = (self.resolve_joined(&request.bank)?, &*self.banks);
         if self.banks.owns(&bank) {
             let remedy = if self.banks.roster(&bank).allows_enrolment() {

@@ -17,15 +17,15 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_api::{MAX_RULE_FOLDER_BYTES, RuleFile, RuleFolder};
 use serde::{Deserialize, de::DeserializeOwned};
 
 use super::bank_folder::{
     fields::Mistake, lesson::check_merged, markdown_files, parse_toml, read_text, read_text_within,
 };
-use crate::api::{MAX_RULE_FOLDER_BYTES, RuleFile, RuleFolder};
 
-pub(crate) const MANIFEST_FILE: &str = "folklore-playbook.toml";
-pub(crate) const AGENTS_DIR: &str = "agents";
+pub const MANIFEST_FILE: &str = "folklore-playbook.toml";
+pub const AGENTS_DIR: &str = "agents";
 const AGENT_FILE: &str = "agent.toml";
 const MAX_FILES: usize = 20_000;
 
@@ -47,7 +47,7 @@ struct Agent {
 }
 
 /// All names of files and folders are relative to the root, with forward slashes.
-pub(crate) struct PlaybookFolder {
+pub struct PlaybookFolder {
     root: PathBuf,
     /// Absent before the first export.
     manifest: Option<Manifest>,

@@ -8,7 +8,12 @@ mod published;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_api::{self as api, ApiError, ApiResult, ErrorCode, LeftOutPart, OtherBanks, PartAction, SetAsideReason};
+use folklore_banks::to_view;
+use folklore_privacy::{LessonSource, Readers, is_automatic, redacted};
 use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonId};
+use folklore_recall::{Audience, Danger, Eligibility, authorship::shared_evidence, danger_by_rules};
+use folklore_scope::Place;
 use folklore_store::{lesson_class::Classified, storage::bank::BankInfo};
 
 use self::{places::ChosenPlaces, published::Published};
@@ -16,16 +21,6 @@ use super::{
     community::Community,
     public_copy,
     transfer::{bundle, cannot, playbook_contribution},
-};
-use crate::{
-    api::{self, ApiError, ApiResult, ErrorCode, LeftOutPart, OtherBanks, PartAction, SetAsideReason},
-    banks::views::to_view,
-    privacy::{
-        readers::{LessonSource, Readers},
-        sanitize::{is_automatic, redacted},
-    },
-    recall::{Audience, Danger, Eligibility, authorship::shared_evidence, danger_by_rules},
-    scope::Place,
 };
 
 /// A part that may be published.
@@ -51,7 +46,7 @@ struct Plan {
 }
 
 /// Previews the changes, and writes them if the request confirms that very preview.
-pub(crate) fn share(community: &Community, request: &api::SharePlaybookRequest) -> ApiResult<api::SharedPlaybook> {
+pub fn share(community: &Community, request: &api::SharePlaybookRequest) -> ApiResult<api::SharedPlaybook> {
     let Community { banks, mailboxes, ingest, .. } = community;
     let bank = community.public_bank(request.bank.as_deref())?;
     banks.check_one_shard(request.bank.as_deref(), &bank, "a playbook")?;

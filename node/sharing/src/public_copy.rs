@@ -1,22 +1,18 @@
 //! The public copy of a part of a playbook: its advice and its place, and nothing about the fleet that wrote it.
 
+use folklore_api::CONTRIBUTION_TAG;
 use folklore_fixes::tags::{ERROR_PREFIX, EXPIRES_PREFIX, TEMPORARY, TRIGGERS};
+use folklore_privacy::{Redactions, public};
 use folklore_protocol::{Lesson, MAX_TAGS};
+use folklore_recall::{SAFETY_TAG, is_hold_tag};
+use folklore_scope::{Place, environment::environment_of, is_calls_tag, is_place_tag};
+use folklore_scripts::routine;
 use folklore_store::lesson_class::{Classified, LessonMark};
-
-use crate::{
-    api::CONTRIBUTION_TAG,
-    environment::environment_of,
-    privacy::{readers::public, sanitize::Redactions},
-    recall::{is_hold_tag, results::SAFETY_TAG},
-    scope::{Place, is_calls_tag, is_place_tag},
-    scripts::routine,
-};
 
 /// The copy of a part that belongs to tools or to a host, or else why it has none.
 ///
 /// The copy is no rule, so no follower's writer rewrites or merges it.
-pub(super) fn of_part(part: &Lesson) -> Result<Lesson, String> {
+pub(crate) fn of_part(part: &Lesson) -> Result<Lesson, String> {
     if let Some(environment) = environment_of(&part.tags) {
         return Err(format!("it is for the environment {environment}"));
     }

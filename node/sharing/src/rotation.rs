@@ -7,16 +7,13 @@
 
 use std::path::PathBuf;
 
+use folklore_api::{ApiError, ApiResult, Ticket, TimeMs};
+use folklore_banks::local_bank::is_local;
+use folklore_config::{DEFAULT_BANK_SETTING, Home, HomeLock};
 use folklore_protocol::{BankId, Claim, Keypair, Statement};
 use folklore_store::{
     catalogue::Catalogue,
     storage::bank::{Batch, OpenOptions, Store},
-};
-
-use crate::{
-    api::{ApiError, ApiResult, TimeMs, ticket::Ticket},
-    banks::engine::local_bank::is_local,
-    config::home::{DEFAULT_BANK_SETTING, Home, HomeLock},
 };
 
 pub(crate) fn generate_key() -> ApiResult<Keypair> {
@@ -25,7 +22,7 @@ pub(crate) fn generate_key() -> ApiResult<Keypair> {
     Ok(Keypair::from_seed(&seed))
 }
 
-pub(crate) fn rotate(home: &Home, lock: &HomeLock) -> ApiResult<()> {
+pub fn rotate(home: &Home, lock: &HomeLock) -> ApiResult<()> {
     if home.next_key()?.is_none() {
         home.stage_key(lock, &generate_key()?)?;
     }
@@ -33,7 +30,7 @@ pub(crate) fn rotate(home: &Home, lock: &HomeLock) -> ApiResult<()> {
 }
 
 /// Completes a rotation, if one is in progress. Blocks.
-pub(crate) fn finish(home: &Home, lock: &HomeLock) -> ApiResult<()> {
+pub fn finish(home: &Home, lock: &HomeLock) -> ApiResult<()> {
     let Some(new) = home.next_key()? else { return Ok(()) };
     let (own, old, had_bank) = (home.bank()?, home.keypair()?, home.was_served()?);
     let store = open_store(home)?;
@@ -49,7 +46,7 @@ pub(crate) fn finish(home: &Home, lock: &HomeLock) -> ApiResult<()> {
 }
 
 /// Makes the home a new node with the same data. Returns the file that keeps the previous key. Blocks.
-pub(crate) fn reset(home: &Home, lock: &HomeLock) -> ApiResult<PathBuf> {
+pub fn reset(home: &Home, lock: &HomeLock) -> ApiResult<PathBuf> {
     let (own, old, new, mut salt) = (home.bank()?, home.keypair()?, generate_key()?, [0; 16]);
     getrandom::fill(&mut salt).map_err(no_randomness)?;
     if !home.was_served()? {

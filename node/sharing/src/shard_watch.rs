@@ -8,17 +8,14 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_api::ApiResult;
+use folklore_banks::{OtherShards, undecided_setting, wait};
+use folklore_pacing::{Pacer, timing};
 use folklore_store::storage::bank::BankInfo;
 use futures::future::join_all;
 use tokio_util::sync::CancellationToken;
 
 use super::joining::Joining;
-use crate::{
-    activity::Pacer,
-    api::ApiResult,
-    banks::{blocking::wait, engine::OtherShards, shards::undecided_setting},
-    timing,
-};
 
 const ROUND_INTERVAL: Duration = Duration::from_millis(500);
 /// The longest pause of a node that has shards, and of one that has none.
@@ -46,7 +43,7 @@ impl Joining {
     }
 
     /// Gives the members of a bank that was just joined a moment to show whether it is a shard. Blocks.
-    pub(super) fn await_shard_decision(&self, bank: &BankInfo) -> ApiResult<()> {
+    pub(crate) fn await_shard_decision(&self, bank: &BankInfo) -> ApiResult<()> {
         let deadline = Instant::now() + timing::wait(HANDSHAKE_WAIT);
         while !self.decide_if_shard(bank)? && Instant::now() < deadline {
             let peers = wait(self.banks.engine.snapshot())?.peers;

@@ -4,10 +4,14 @@
 
 use std::collections::BTreeSet;
 
+use folklore_api::{self as api, ApiError, ApiResult, BankChange, Ticket, Tickets};
+use folklore_banks::{Members, ids, is_whole_name, wait};
+use folklore_formats::brief;
 use folklore_protocol::{
     AuthorId, BankId, MAX_BANK_NAME_BYTES,
     canonical::{Lines, normalise},
 };
+use folklore_recall::CorrectionRule;
 use folklore_store::{
     catalogue::QueryOnly,
     storage::{bank::BankInfo, shard::ShardName},
@@ -15,16 +19,6 @@ use folklore_store::{
 use parking_lot::Mutex;
 
 use super::{governance::Governance, invitations::Invitations, joining::Joining, rotation::generate_key};
-use crate::{
-    api::{self, ApiError, ApiResult, BankChange, Tickets, ticket::Ticket},
-    banks::{
-        blocking::wait,
-        members::{Members, ids},
-        shards::is_whole_name,
-    },
-    privacy::sanitize::brief,
-    recall::decisions::CorrectionRule,
-};
 
 /// Keeps a shard from being opened as query-only in the background while a ticket opens it to be copied.
 static JOINING: Mutex<()> = Mutex::new(());
@@ -108,7 +102,7 @@ impl Joining {
     }
 
     /// Joins the bank of `tickets` with all its shards.
-    pub(super) fn join_shards(&self, tickets: &Tickets, request: &api::JoinRequest) -> ApiResult<api::Joined> {
+    pub(crate) fn join_shards(&self, tickets: &Tickets, request: &api::JoinRequest) -> ApiResult<api::Joined> {
         let first = tickets.first();
         let held = request.shard.map(|shard| held_shard(tickets, shard, request)).transpose()?;
         if request.assume_complete && held.is_none() {
@@ -164,7 +158,7 @@ impl Joining {
 
     /// Saves the holders of a shard that this node is about to copy. The engine forgets them when the node's role
     /// changes, and an empty copy would then look complete.
-    pub(super) fn save_copy_sources(&self, bank: &BankInfo) -> ApiResult<()> {
+    pub(crate) fn save_copy_sources(&self, bank: &BankInfo) -> ApiResult<()> {
         if self.banks.shard(bank).is_some() {
             wait(self.banks.engine.review_copy(bank.id, None))?;
             let holders = wait(self.banks.engine.bank_peers(bank.id))?.sharing;
@@ -181,7 +175,7 @@ impl Joining {
     }
 
     /// Makes `bank` a shard, by querying those of the others that this node lacks.
-    pub(super) fn open_shards_of(&self, bank: &BankInfo) -> ApiResult<()> {
+    pub(crate) fn open_shards_of(&self, bank: &BankInfo) -> ApiResult<()> {
         let _joining = JOINING.lock();
         let open = self.banks.all();
         for shard in bank.shards().iter().filter(|shard| !open.contains(shard)) {
@@ -235,7 +229,7 @@ impl Invitations {
     }
 
     /// Whether this node holds another shard of the bank. It then refers newcomers to this shard's holders.
-    pub(super) fn refers_to(&self, shard: &BankInfo) -> bool {
+    pub(crate) fn refers_to(&self, shard: &BankInfo) -> bool {
         self.banks.shards(shard).iter().any(|other| self.banks.catalogue.query_only(&other.id).is_none())
     }
 }
@@ -262,7 +256,7 @@ impl Governance {
     }
 
     /// Whether `node` is known to hold a shard of `bank`. It is then a member of all.
-    pub(super) fn holds_a_shard(&self, bank: &BankInfo, node: &AuthorId) -> ApiResult<bool> {
+    pub(crate) fn holds_a_shard(&self, bank: &BankInfo, node: &AuthorId) -> ApiResult<bool> {
         for shard in self.banks.shard(bank).map(|_| bank.shards()).unwrap_or_default() {
             if Members::of(&self.banks, shard)?.peers.sharing.contains(node) {
                 return Ok(true);
@@ -272,7 +266,7 @@ impl Governance {
     }
 
     /// The keys that stay when a shard is closed: its own members, and those that only its other shards have seen.
-    pub(super) fn keys_in_all_shards(&self, members: &Members) -> ApiResult<Vec<AuthorId>> {
+    pub(crate) fn keys_in_all_shards(&self, members: &Members) -> ApiResult<Vec<AuthorId>> {
         let mut keys = BTreeSet::from_iter(members.keys());
         for shard in self.banks.shards(&members.bank).into_iter().filter(|shard| *shard != members.bank) {
             let other = Members::of(&self.banks, shard)?;
@@ -285,7 +279,7 @@ impl Governance {
 
     /// Closing a bank and removing a member list the authors whose records stay. An owner that has not copied a shard
     /// does not know them, and would hide their lessons.
-    pub(super) fn check_knows_authors(&self, bank: &BankInfo) -> ApiResult<()> {
+    pub(crate) fn check_knows_authors(&self, bank: &BankInfo) -> ApiResult<()> {
         for shard in self.banks.shard(bank).map(|_| bank.shards()).unwrap_or_default() {
             let members = Members::of(&self.banks, shard)?;
             if members.is_query_only() && !members.peers.sharing.is_empty() {

@@ -3,12 +3,18 @@
 mod earlier;
 mod owners;
 mod status;
-mod upgrades;
+pub(crate) mod upgrades;
 
 use std::sync::Arc;
 
+use folklore_api::{self as api, ApiError, ApiResult, GitEnvironment, TeamRequest};
+use folklore_banks::{Banks, is_whole_name};
+use folklore_config::{JoinedMailbox, MailboxLocation, refuse_secret};
+use folklore_ingest::Ingest;
+use folklore_privacy::redacted;
 use folklore_protocol::Statement;
 use folklore_store::storage::bank::BankInfo;
+use folklore_workspace::{TeamFile, project, remote};
 
 use self::earlier::Earlier;
 pub(crate) use self::status::describe;
@@ -16,25 +22,17 @@ pub(crate) use self::upgrades::Upgrades;
 use super::{
     governance::Governance,
     joining::Joining,
-    mailbox::{JoinedMailbox, MailboxLink, MailboxLocation, Mailboxes},
-};
-use crate::{
-    api::{self, ApiError, ApiResult, GitEnvironment, TeamRequest},
-    banks::{service::Banks, shards::is_whole_name},
-    config::home::refuse_secret,
-    learning::ingest::Ingest,
-    privacy::sanitize::redacted,
-    workspace::project::{self, TeamFile, remote},
+    mailbox::{MailboxLink, Mailboxes},
 };
 
 const CI_NAME: &str = "ci";
 
-pub(crate) struct Teams {
-    pub(crate) banks: Arc<Banks>,
-    pub(crate) joining: Arc<Joining>,
-    pub(crate) governance: Arc<Governance>,
-    pub(crate) mailboxes: Arc<Mailboxes>,
-    pub(crate) ingest: Ingest,
+pub struct Teams {
+    pub banks: Arc<Banks>,
+    pub joining: Arc<Joining>,
+    pub governance: Arc<Governance>,
+    pub mailboxes: Arc<Mailboxes>,
+    pub ingest: Ingest,
 }
 
 /// What `init` and `join` derive from their request.

@@ -2,11 +2,17 @@
 
 use std::{cell::Cell, env, time::Duration};
 
+use folklore_api::{ApiError, ApiResult, GivenState, TimeMs, WhyRequest, WhyResponse};
+use folklore_client::{Client, typed};
+use folklore_config::{InductionOptions, induction::DEFAULT_TIMEOUT_S};
 use folklore_models::{
     Cause, Endpoint,
     call::{CallError, Patience},
     chat::{ChatModel, Prompt, estimate_tokens},
 };
+use folklore_pacing::timing;
+use folklore_precedents::Precedent;
+use folklore_recall::block;
 use folklore_store::example::without_thinking;
 use serde::{Deserialize, Serialize};
 
@@ -15,14 +21,6 @@ use super::{
     failure::Failure,
     learning::Rule,
     site::{Gateway, Models, Site},
-};
-use crate::{
-    api::{ApiError, ApiResult, GivenState, TimeMs, WhyRequest, WhyResponse},
-    config::induction::{DEFAULT_TIMEOUT_S, InductionOptions},
-    interfaces::client::{Client, typed},
-    precedents::Precedent,
-    recall::examples::precedents::block,
-    timing,
 };
 
 const TRIES: u32 = 4;

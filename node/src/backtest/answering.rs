@@ -5,6 +5,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
 };
 
+use folklore_api::{ApiError, ApiResult};
 use folklore_formats::table::is_same_answer;
 use folklore_models::chat::Prompt;
 use futures::{StreamExt, future::ready, stream};
@@ -22,7 +23,6 @@ use super::{
     learning::Calls,
     system_prompt::SystemPrompt,
 };
-use crate::api::{ApiError, ApiResult};
 
 /// After this many failures in a row in one arm, the cause is hardly the cases, and no further call is started.
 const MAX_FAILURES_IN_A_ROW: usize = 8;

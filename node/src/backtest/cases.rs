@@ -6,14 +6,12 @@ use std::{
     sync::Arc,
 };
 
+use folklore_api::{ApiError, ApiResult, TimeMs};
+use folklore_api_handlers::{lacks_column, read_cases};
 use folklore_formats::table::{CaseRow, Mapping};
 use folklore_store::run::RunStatus;
 
 use super::wording::count;
-use crate::{
-    api::{ApiError, ApiResult, TimeMs},
-    tables::{lacks_column, read_cases},
-};
 
 /// By default, one case in this many is a test case.
 const DEFAULT_TEST_DIVISOR: usize = 5;

@@ -2,14 +2,12 @@
 
 use std::time::Duration;
 
+use folklore_api::{ApiError, ApiResult};
 use folklore_models::{Cause, call::CallError};
+use folklore_pacing::timing;
 use tokio::time::sleep;
 
 use super::Observer;
-use crate::{
-    api::{ApiError, ApiResult},
-    timing,
-};
 
 /// A server that asks for a longer wait stops the backtest.
 const MAX_WAIT: Duration = Duration::from_secs(15 * 60);

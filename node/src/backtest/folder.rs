@@ -5,13 +5,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_api::{ApiError, ApiResult};
+use folklore_config::private_files as files;
 use folklore_os::{dirs, lock, private};
 
 use super::{Options, wording::quoted};
-use crate::{
-    api::{ApiError, ApiResult},
-    config::private_files as files,
-};
 
 /// It also marks a folder as a backtest's.
 const LOCK: &str = "backtest.lock";

@@ -2,6 +2,7 @@
 
 use std::{fs, io, path::Path, process::Stdio, time::Duration};
 
+use folklore_api::{ApiError, ApiResult};
 use folklore_formats::table::is_comparable_answer;
 use folklore_os::process::{self, ProcessTree};
 use serde_json::json;
@@ -16,7 +17,6 @@ use super::{
     folder::digest,
     system_prompt::are_labels,
 };
-use crate::api::{ApiError, ApiResult};
 
 /// A grader may ask a model.
 const TIMEOUT: Duration = Duration::from_secs(600);

@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 
 use folklore_formats::table::is_same_answer;
-
-use crate::precedents::{Precedent, labels_of};
+use folklore_precedents::{Precedent, labels_of};
 
 /// A right answer, with the short values of its fields if it is a record or a call.
 pub(super) struct Known {

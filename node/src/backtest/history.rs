@@ -5,9 +5,18 @@ use std::{
     sync::Arc,
 };
 
+use folklore_api::TimeMs;
+use folklore_api_handlers::case_of_row;
 use folklore_formats::table::CaseRow;
 use folklore_models::chat::estimate_tokens;
+use folklore_precedents::{CaseIndex, IndexedCase, Listing, Precedent, Query, Reader};
+use folklore_privacy::{Strictness, mask_message, redacted, without_markers};
 use folklore_protocol::BankId;
+use folklore_recall::{
+    block, is_safe_label,
+    kind_of_work::{description, plain_words},
+    shared_form,
+};
 use folklore_store::example::Situation;
 use rayon::prelude::*;
 
@@ -15,19 +24,6 @@ use super::{
     cases::{Split, TestCase, right_answer},
     guess::{Guess, Known},
     system_prompt::SystemPrompt,
-};
-use crate::{
-    api::TimeMs,
-    memory::case_of_row,
-    precedents::{CaseIndex, IndexedCase, Listing, Precedent, Query, Reader},
-    privacy::sanitize::{Strictness, mask_message, redacted, without_markers},
-    recall::{
-        examples::{
-            precedents::{block, is_safe_label},
-            shared_form,
-        },
-        kind_of_work::{description, plain_words},
-    },
 };
 
 const BANK: BankId = BankId([0; 32]);

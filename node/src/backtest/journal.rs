@@ -2,10 +2,12 @@
 
 use std::{cell::RefCell, collections::HashMap, path::PathBuf};
 
+use folklore_api::ApiResult;
+use folklore_config::private_files as files;
+use folklore_store::integrity;
 use serde::{Deserialize, Serialize};
 
 use super::agent::Reply;
-use crate::{api::ApiResult, config::private_files as files, integrity};
 
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

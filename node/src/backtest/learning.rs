@@ -2,6 +2,16 @@
 
 use std::time::{Duration, Instant};
 
+use folklore_api::{
+    ApiError, ApiResult, ImportReport, JobRequest, JobState, JobsResponse, LessonPage, LessonQuery, MAX_LIST_LIMIT,
+    MAX_STATS_DAYS, ReviewQueue, ShowRequest, ShowResponse, Stats, StatsRequest,
+};
+use folklore_client::{Client, typed};
+use folklore_config::private_files as files;
+use folklore_formats::NoteKind;
+use folklore_pacing::timing;
+use folklore_protocol::State as LessonState;
+use folklore_store::integrity;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tokio::time::sleep;
@@ -11,16 +21,6 @@ use super::{
     folder::digest,
     site::Site,
     wording::{count, quoted},
-};
-use crate::{
-    api::{
-        ApiError, ApiResult, ImportReport, JobRequest, JobState, JobsResponse, LessonPage, LessonQuery, LessonState,
-        MAX_LIST_LIMIT, MAX_STATS_DAYS, NoteKind, ReviewQueue, ShowRequest, ShowResponse, Stats, StatsRequest,
-    },
-    config::private_files as files,
-    integrity,
-    interfaces::client::{Client, typed},
-    timing,
 };
 
 const STAGE_FILE: &str = "stage.json";

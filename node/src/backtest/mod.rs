@@ -52,9 +52,9 @@ use self::{
     system_prompt::SystemPrompt,
     trial::Trial,
 };
+use folklore_api::ApiResult;
+use folklore_config::private_files as files;
 use folklore_formats::table::Mapping;
-
-use crate::{api::ApiResult, config::private_files as files};
 
 /// What the command line asks for.
 pub(crate) struct Options {

@@ -2,6 +2,7 @@
 //!
 //! The history grows into the past. Each length of it ends just before the test cases, so only its size differs.
 
+use folklore_api::{ApiError, ApiResult};
 use rayon::prelude::*;
 use serde::Serialize;
 
@@ -9,7 +10,6 @@ use super::{
     history::{Forecast, History, Holding, Prediction},
     wording::{count, percent, points},
 };
-use crate::api::{ApiError, ApiResult};
 
 const MAX_POINTS: usize = 8;
 /// A shorter history than this for each site is not plotted, unless it is the whole.

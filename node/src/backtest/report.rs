@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 
+use folklore_api::{ApiError, ApiResult};
 use serde::Serialize;
 
 use super::{
@@ -18,7 +19,6 @@ use super::{
     warnings,
     wording::{count, points},
 };
-use crate::api::{ApiError, ApiResult};
 
 #[derive(Serialize)]
 pub(crate) struct Report {

@@ -9,6 +9,9 @@ use std::{
     process::Stdio,
 };
 
+use folklore_api::{ApiError, ApiResult, ErrorBody, ImportReport, TimeMs, version};
+use folklore_client::{Client, Lifeline, detach};
+use folklore_config::{Change, TomlEdit, private_files as files};
 use folklore_formats::table::CaseRow;
 use folklore_models::chat::ChatProvider;
 use folklore_os::{private, process};
@@ -25,11 +28,6 @@ use tokio::{
 use super::{
     folder::{Folder, digest},
     system_prompt::SystemPrompt,
-};
-use crate::{
-    api::{ApiError, ApiResult, ErrorBody, ImportReport, TimeMs, version},
-    config::{Change, TomlEdit, private_files as files},
-    interfaces::client::{Client, detach, lifeline::Lifeline},
 };
 
 const HOME: &str = "home";

@@ -5,6 +5,7 @@ use std::{
     path::Path,
 };
 
+use folklore_api::{ApiError, ApiResult};
 use folklore_formats::table::{CaseRow, is_comparable_answer};
 use serde_json::{Map, Value};
 
@@ -12,7 +13,6 @@ use super::{
     cases::{Split, TestCase},
     wording::count,
 };
-use crate::api::{ApiError, ApiResult};
 
 /// The commonest labels that the default prompt lists.
 const MAX_LABELS: usize = 500;

@@ -5,6 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_api::ApiResult;
+
 use super::{
     Observer, Options, Plan, Study,
     agent::{Agent, Memory},
@@ -17,7 +19,6 @@ use super::{
     learning::{self, Calls, Learned, Rule, Stage},
     site::{Models, Site},
 };
-use crate::api::ApiResult;
 
 pub(super) struct Trial {
     agent: Agent,

@@ -2,13 +2,14 @@
 
 use std::collections::{BTreeMap, HashSet};
 
+use folklore_precedents::is_prose;
+
 use super::{
     arm::Arm,
     case_result::CaseResult,
     cases::{Split, right_answer},
     wording::count,
 };
-use crate::precedents::is_prose;
 
 /// With fewer test cases, the interval is wider than most real gains.
 const FEW_TEST_CASES: usize = 50;

@@ -1,15 +1,15 @@
 //! `folklore attempts` and `folklore refine`: compare and review runs of a task.
 
 use clap::Args;
+use folklore_api::{
+    ApiResult, AskedPeers, AttemptView, AttemptsRequest, AttemptsResponse, ElsewhereView, RefineRequest,
+    RefineResponse, Scope, TaskAttempts,
+};
 
 use super::{
     Context,
     input::scopes,
     words::{count, len, one_line, short_id, short_node, table},
-};
-use crate::api::{
-    ApiResult, AskedPeers, AttemptView, AttemptsRequest, AttemptsResponse, ElsewhereView, RefineRequest,
-    RefineResponse, Scope, TaskAttempts,
 };
 
 /// Characters of a judge's reason shown in text output.

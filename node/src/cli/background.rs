@@ -7,15 +7,10 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_api::{ApiError, ApiResult, ErrorCode, UpReady};
+use folklore_client::{Client, DetachError, detach, typed};
+
 use super::EXIT_USAGE;
-use crate::{
-    api::{ApiError, ApiResult, ErrorCode, UpReady},
-    interfaces::client::{
-        Client,
-        detach::{self, DetachError},
-        typed,
-    },
-};
 
 /// How long a daemon may take to open or close its store.
 const TIMEOUT: Duration = Duration::from_secs(300);

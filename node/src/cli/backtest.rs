@@ -4,16 +4,14 @@ mod args;
 mod progress;
 mod text;
 
+use folklore_api::{ApiError, ApiResult, ErrorCode};
 use folklore_os::process;
 use tokio_util::sync::CancellationToken;
 
 pub(super) use self::args::BacktestArgs;
 use self::progress::Progress;
 use super::{Context, EXIT_SKIPPED, prompt};
-use crate::{
-    api::{ApiError, ApiResult, ErrorCode},
-    backtest::{Backtest, Models, Report},
-};
+use crate::backtest::{Backtest, Models, Report};
 
 pub(super) async fn run(args: BacktestArgs, context: &mut Context) -> ApiResult<u8> {
     let options = args.options()?;

@@ -6,6 +6,10 @@ use std::{
 };
 
 use clap::Args;
+use folklore_api::{ApiResult, ErrorCode};
+use folklore_client::Client;
+use folklore_config::{Backup, Home, HomeFile, files};
+use folklore_sharing::{Container, ContainerKind, Restored, Revocations, backup, cannot};
 use serde::Serialize;
 use serde_json::json;
 
@@ -13,20 +17,6 @@ use super::{
     Context,
     files::{is_stdio, open_seekable, replacement},
     words::{bytes, count, fields, indent},
-};
-use crate::{
-    api::{ApiResult, ErrorCode},
-    config::home::{
-        Home,
-        files::{self, Backup, HomeFile},
-    },
-    interfaces::client::Client,
-    sharing::transfer::{
-        backup::{self, Restored},
-        cannot,
-        container::{Container, ContainerKind},
-        revocations::Revocations,
-    },
 };
 
 #[derive(Debug, Args)]

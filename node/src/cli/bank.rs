@@ -8,6 +8,11 @@ pub(super) mod publish;
 mod shards;
 
 use clap::Subcommand;
+use folklore_api::{
+    ApiError, ApiResult, BankCreateRequest, BankInfo, BankListResponse, CommunityRequest, DefaultChange, JoinRequest,
+    Joined, LeftBank, NamedBankRequest, ResolvedBank, Shard, Tickets,
+};
+use folklore_client::{Client, typed};
 use serde_json::value::RawValue;
 
 pub(super) use self::{
@@ -17,13 +22,6 @@ pub(super) use self::{
 use super::{
     Context, prompt, team,
     words::{bank_label, count, fields, short_hash, table, whole_bank},
-};
-use crate::{
-    api::{
-        ApiError, ApiResult, BankCreateRequest, BankInfo, BankListResponse, CommunityRequest, DefaultChange,
-        JoinRequest, Joined, LeftBank, NamedBankRequest, ResolvedBank, Shard, Tickets,
-    },
-    interfaces::client::{Client, typed},
 };
 
 #[derive(Debug, Subcommand)]

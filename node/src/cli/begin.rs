@@ -1,16 +1,15 @@
 //! `folklore begin`: start a run.
 
 use clap::Args;
+use folklore_api::{ApiResult, BeginRequest, BeginResponse};
+use folklore_api_server::MAX_BODY_BYTES;
+use folklore_client as client;
+use folklore_recall::AgentName;
 
 use super::{
     Context,
     input::read_text,
     words::{bank_label, removed},
-};
-use crate::{
-    api::{ApiResult, BeginRequest, BeginResponse},
-    interfaces::{client, http::MAX_BODY_BYTES},
-    recall::agents::AgentName,
 };
 
 #[derive(Debug, Args)]

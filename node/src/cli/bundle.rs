@@ -10,6 +10,13 @@ use std::{
 };
 
 use clap::Subcommand;
+use folklore_api::{ApiError, ApiResult, BundleReport, BundleRequest};
+use folklore_client::typed;
+use folklore_sharing::{
+    AnyContribution, Container, ContainerKind,
+    armor::{self, MAX_TEXT_BYTES},
+    bundle, cannot,
+};
 use serde_json::json;
 
 use super::{
@@ -17,16 +24,6 @@ use super::{
     files::{is_stdio, open_seekable, replacement},
     incomplete::{self, Taken},
     words::{bytes, count, short_hash},
-};
-use crate::{
-    api::{ApiError, ApiResult, BundleReport, BundleRequest},
-    interfaces::client::typed,
-    sharing::transfer::{
-        armor::{self, MAX_TEXT_BYTES},
-        bundle, cannot,
-        container::{Container, ContainerKind},
-        playbook_contribution::AnyContribution,
-    },
 };
 
 #[derive(Debug, Subcommand)]

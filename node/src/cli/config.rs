@@ -1,17 +1,15 @@
 //! `folklore config`: inspect the daemon's configuration. Needs no daemon.
 
 use clap::Subcommand;
+use folklore_api::ApiResult;
+use folklore_config::{Home, ShownSetting};
+use folklore_daemon::Provision;
 use serde::Serialize;
 
 use super::{
     Context,
     up::{SavedFlags, UpArgs},
     words::table,
-};
-use crate::{
-    api::ApiResult,
-    config::{ShownSetting, home::Home},
-    daemon::Provision,
 };
 
 #[derive(Debug, Subcommand)]

@@ -7,6 +7,11 @@ use std::{
 };
 
 use clap::Args;
+use folklore_api::{ApiError, ApiResult, Cure, CureRequest, Cures, ErrorCode, MAX_RECALL_QUERY_BYTES};
+use folklore_api_handlers::write_cure;
+use folklore_client::{Client, typed};
+use folklore_sharing::cannot;
+use folklore_workspace::Project;
 use serde::Serialize;
 
 use super::{
@@ -14,13 +19,6 @@ use super::{
     files::replacement,
     input::read_text,
     words::{indent, table},
-};
-use crate::{
-    api::{ApiError, ApiResult, Cure, CureRequest, Cures, ErrorCode, MAX_RECALL_QUERY_BYTES},
-    interfaces::client::{Client, typed},
-    memory::cure::wording::write_cure,
-    sharing::transfer::cannot,
-    workspace::project::Project,
 };
 
 /// The start of every lesson id.
@@ -138,7 +136,7 @@ fn append(path: &Path, line: &str) -> io::Result<bool> {
 fn hints(cure: &Cure, others: &[Cure]) -> String {
     let mut text = "\nGive this task to your agent. Nothing was written.".to_owned();
     if let Some(lesson) = &cure.lesson {
-        let id = crate::api::short_id(&lesson.id);
+        let id = folklore_api::short_id(&lesson.id);
         text += &format!("\nTo tell agents in AGENTS.md instead: folklore cure {id} --agents-md, or --write");
     }
     if let Some(id) = &cure.held {

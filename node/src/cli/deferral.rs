@@ -2,14 +2,10 @@
 
 use std::{env, ffi::OsString, io::ErrorKind};
 
+use folklore_api::{ApiError, ErrorCode};
+use folklore_client::{Client, Daemon, DeferredCommand};
+
 use super::{Command, Context, teach::is_agents_shell};
-use crate::{
-    api::{ApiError, ErrorCode},
-    interfaces::{
-        client::Client,
-        hooks::{Daemon, DeferredCommand},
-    },
-};
 
 /// Whether a hook can repeat a command.
 pub(super) enum Deferral {

@@ -1,10 +1,9 @@
 //! `folklore demo`: local sites learn from their runs while their links are cut, and share that after the heal.
 
+use folklore_api::{ApiError, ApiResult};
+
 use super::Context;
-use crate::{
-    api::{ApiError, ApiResult},
-    demo,
-};
+use crate::demo;
 
 pub(super) async fn run(context: &mut Context) -> ApiResult<u8> {
     let json = context.out.is_json();

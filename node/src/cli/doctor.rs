@@ -6,22 +6,17 @@ pub(super) mod hooks;
 use std::{path::Path, time::Duration};
 
 use clap::Args;
+use folklore_api::{ApiError, ApiResult, Check, DoctorRequest, DoctorResponse, ErrorCode, Status, StorageInfo};
+use folklore_api_handlers::{check_closed_stores, check_losses};
+use folklore_client::{self as client, Client, Outdated};
+use folklore_config::{self as config, Home, HomeError, HomeLock, Repair};
+use folklore_events::Losses;
 use folklore_store::storage::bank::VerifyProgress;
 use indicatif::ProgressBar;
 
 use super::{
     Context,
     words::{count, table},
-};
-use crate::{
-    api::{ApiError, ApiResult, Check, DoctorRequest, DoctorResponse, ErrorCode, Status, StorageInfo},
-    config::{
-        self,
-        home::{Home, HomeError, HomeLock, Repair},
-    },
-    conversations::Losses,
-    interfaces::client::{self, Client, outdated::Outdated},
-    memory::{check_closed_stores, check_losses},
 };
 
 /// Timeout of `--verify`. Allows for a million records on a slow disk.
@@ -69,7 +64,7 @@ pub(super) async fn run(args: DoctorArgs, context: &mut Context) -> ApiResult<u8
     }
     if let Some(drift) = super::team::drift(context) {
         // A fork stays in that state for good.
-        checks.push(Check::new("team", drift == crate::sharing::mailbox::Drift::OtherRemote, drift.to_string()));
+        checks.push(Check::new("team", drift == folklore_config::Drift::OtherRemote, drift.to_string()));
     }
     let response = DoctorResponse { ok: checks.iter().all(|check| check.ok), checks };
     context.show_own(&response, text)?;
@@ -82,7 +77,7 @@ fn look_at_home(dir: &Path, checks: &mut Vec<Check>) -> Option<Home> {
         Ok(own) => Check::new("home", true, format!("{}, owns bank {} ({})", dir.display(), own.name, own.id)),
         Err(error) => Check::new("home", false, error.to_string()),
     });
-    if let Err(error) = config::check_file(dir) {
+    if let Err(error) = config::toml_file::check_file(dir) {
         checks.push(Check::new("configuration", false, format!("the next start will fail: {error}")));
     }
     let key = home.node().and_then(|node| Ok((node, home.identity_exposure()?)));

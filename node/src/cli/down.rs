@@ -2,6 +2,9 @@
 
 use std::{path::Path, time::Instant};
 
+use folklore_api::{ApiError, ApiResult};
+use folklore_client::detach;
+use folklore_config::LOCK;
 use folklore_os::process;
 use serde::Serialize;
 
@@ -9,11 +12,6 @@ use super::{
     Context,
     background::{pause, probe},
     installed,
-};
-use crate::{
-    api::{ApiError, ApiResult},
-    config::home::LOCK,
-    interfaces::client::detach,
 };
 
 #[derive(Serialize)]

@@ -1,7 +1,9 @@
 //! Tells the user of a new home that its daemon will download the re-ranking model.
 
+use folklore_config::Home;
+use folklore_embedding::reranker::download_notice;
+
 use super::{Context, up::home_config};
-use crate::{config::home::Home, embedding::reranker::download_notice};
 
 /// Whether a local home is yet to be made.
 pub(super) fn lacks_home(context: &Context) -> bool {

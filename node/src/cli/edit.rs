@@ -3,6 +3,12 @@
 use std::{env, fs, io, process::Command};
 
 use clap::Args;
+use folklore_api::{
+    ApiError, ApiResult, EditLessonRequest, EditedLesson, RemovalEffect, RemovedLesson, RestoreRequest, ShowRequest,
+    ShowResponse,
+};
+use folklore_api_server::MAX_TEACH_BYTES;
+use folklore_client::typed;
 use folklore_os::private;
 use serde_json::json;
 
@@ -13,13 +19,6 @@ use super::{
     restore::{self, Confirmation},
     teach,
     words::{author, short_id, with_lines},
-};
-use crate::{
-    api::{
-        ApiError, ApiResult, EditLessonRequest, EditedLesson, RemovalEffect, RemovedLesson, RestoreRequest,
-        ShowRequest, ShowResponse,
-    },
-    interfaces::{client::typed, http::MAX_TEACH_BYTES},
 };
 
 const DEFAULT_EDITOR: &str = if cfg!(windows) { "notepad" } else { "vi" };

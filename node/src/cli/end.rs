@@ -4,15 +4,15 @@ use clap::{
     Args,
     builder::{PossibleValue, PossibleValuesParser, TypedValueParser},
 };
+use folklore_api::{
+    ApiResult, Grade, GradeRequest, Graded, InBank, NO_AUTHOR, NoExample, OLDEST_LEFT_OUT, is_about_run, outcome_words,
+    parse_outcome,
+};
 use folklore_protocol::Outcome;
 
 use super::{
     Context,
     words::{count, in_bank, len, removed, replaced, with_lines},
-};
-use crate::api::{
-    ApiResult, Grade, GradeRequest, Graded, InBank, NO_AUTHOR, NoExample, OLDEST_LEFT_OUT, is_about_run, outcome_words,
-    parse_outcome,
 };
 
 #[derive(Debug, Args)]

@@ -6,6 +6,7 @@ use std::{
 };
 
 use clap::Args;
+use folklore_api::{ApiError, ApiResult, EmbedderInfo};
 use folklore_store::search::{
     embed::{BuiltinEmbedder, Embedder},
     eval::{self, EvalOptions, Half, Interval, OWN, SYSTEMS, Set, SetError, SetReport},
@@ -17,7 +18,6 @@ use super::{
     input::one_of,
     words::{count, table},
 };
-use crate::api::{ApiError, ApiResult, EmbedderInfo};
 
 /// More resamples take minutes without improving the intervals.
 const MAX_RESAMPLES: usize = 100_000;
@@ -122,7 +122,7 @@ pub(super) fn run(args: EvalArgs, context: &mut Context) -> ApiResult<u8> {
     let options = EvalOptions { seed: args.seed, resamples: args.resamples, half: args.half };
     let (sets, skipped) = sets(&args)?;
     let embedder: Arc<dyn Embedder> = match (args.embedder.as_str(), args.embedder_model.as_deref()) {
-        ("local", model) => crate::embedding::local::open(model, context.progress).map_err(ApiError::failed)?,
+        ("local", model) => folklore_embedding::local::open(model, context.progress).map_err(ApiError::failed)?,
         (_, None) => Arc::new(BuiltinEmbedder::new()),
         (_, Some(_)) => return Err(ApiError::bad_request("--embedder-model needs --embedder local")),
     };

@@ -13,9 +13,16 @@ use std::{
 };
 
 use clap::{Args, ValueEnum};
+use folklore_api::{ApiError, ApiResult, ExportLine, ExportRequest, LessonLine, LessonQuery};
+use folklore_client::Download;
 use folklore_fixes::tags::Tags;
-use folklore_formats::table::{EXPORT_HEADER, export_row};
+use folklore_formats::{
+    brief,
+    table::{EXPORT_HEADER, export_row},
+};
 use folklore_protocol::{LessonKind, Outcome};
+use folklore_recall::triggers;
+use folklore_sharing::{cannot, markdown};
 use folklore_store::run::one_line;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -27,13 +34,6 @@ use super::{
     files::{is_stdio, replacement},
     incomplete::{self, Taken},
     words::count,
-};
-use crate::{
-    api::{ApiError, ApiResult, ExportLine, ExportRequest, LessonLine, LessonQuery},
-    interfaces::client::Download,
-    privacy::sanitize::brief,
-    recall::triggers,
-    sharing::transfer::{cannot, markdown},
 };
 
 #[derive(Debug, Args)]

@@ -6,9 +6,9 @@ use std::{
     path::Path,
 };
 
+use folklore_api::ApiResult;
 use folklore_os::{Replacement, dirs};
-
-use crate::{api::ApiResult, sharing::transfer::cannot};
+use folklore_sharing::cannot;
 
 pub(super) fn is_stdio(path: &Path) -> bool {
     path == Path::new("-")

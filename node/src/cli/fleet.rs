@@ -11,6 +11,14 @@ use std::{
 };
 
 use clap::{Args, Subcommand, builder::BoolishValueParser};
+use folklore_api::{
+    ApiError, ApiResult, BankChange, BankCreateRequest, BankInfo, BankInviteResponse, BankRequest, BankState,
+    EXAMPLES_NEED_DECLARATION, InviteRequest, JoinRequest, Joined, MemberList, NetworkHealth, PolicyUpdate, Status,
+    TicketError, Tickets, TimeMs,
+};
+use folklore_api_handlers::limitation;
+use folklore_client::{Client, typed};
+use folklore_pacing::timing;
 
 pub(super) use self::options::{SiteArgs, api_at, apis, checked_key_file, checked_url, model_name};
 use self::report::Report;
@@ -20,16 +28,6 @@ use super::{
     gateway, prompt,
     up::home_config,
     words::count,
-};
-use crate::{
-    api::{
-        ApiError, ApiResult, BankChange, BankCreateRequest, BankInfo, BankInviteResponse, BankRequest, BankState,
-        EXAMPLES_NEED_DECLARATION, InviteRequest, JoinRequest, Joined, MemberList, NetworkHealth, PolicyUpdate, Status,
-        Tickets, TimeMs, ticket::TicketError,
-    },
-    interfaces::client::{Client, typed},
-    memory::advice::limitation,
-    timing,
 };
 
 const DEFAULT_NAME: &str = "fleet";

@@ -1,12 +1,10 @@
 //! `folklore forget`: erase the text of a lesson from this node, or from all members.
 
 use clap::Args;
+use folklore_api::{ApiResult, BankErasure, ForgetRequest, ForgetResponse};
+use folklore_formats::brief;
 
 use super::Context;
-use crate::{
-    api::{ApiResult, BankErasure, ForgetRequest, ForgetResponse},
-    privacy::sanitize::brief,
-};
 
 #[derive(Debug, Args)]
 pub(super) struct ForgetArgs {

@@ -1,9 +1,9 @@
 //! `folklore formats`: list the supported import formats. Needs no daemon.
 
+use folklore_api::ApiResult;
 use serde::Serialize;
 
 use super::{Context, words::table};
-use crate::api::ApiResult;
 
 #[derive(Serialize)]
 struct Known {

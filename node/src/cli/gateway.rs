@@ -3,7 +3,14 @@
 use std::{net::SocketAddr, path::PathBuf, time::Duration};
 
 use clap::Args;
+use folklore_api::{ApiError, ApiResult, DEFAULT_PROJECT, ErrorCode, LOCAL_BANK, ResolvedBank};
+use folklore_client::{Client, Relay, detach};
+use folklore_config::{GatewaySettings, LogFormat, ServeSettings, TokenFile};
+use folklore_gateway::{self as gateway, DaemonWatch, GatewayOptions, OwnToken, Upstream};
+use folklore_listener::ProxyListener;
 use folklore_os::process;
+use folklore_pacing::timing;
+use folklore_recall::wording::is_plain_argument;
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
@@ -13,21 +20,6 @@ use super::{
     download_notice, logging,
     up::{home_config, server_runtime, stop_on_signals},
     words::{bank_label, short_hash},
-};
-use crate::{
-    api::{ApiError, ApiResult, DEFAULT_PROJECT, ErrorCode, LOCAL_BANK, ResolvedBank},
-    config::{
-        TokenFile,
-        settings::{GatewaySettings, LogFormat, ServeSettings},
-    },
-    interfaces::{
-        client::{Client, detach},
-        gateway::{self, DaemonWatch, GatewayOptions, OwnToken, Upstream},
-        hooks::Relay,
-        http::ProxyListener,
-    },
-    recall::results::wording::is_plain_argument,
-    timing,
 };
 
 /// A remote daemon that hangs must not keep a new replica from serving.

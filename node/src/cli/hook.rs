@@ -10,16 +10,15 @@ use std::{
 };
 
 use clap::{ArgMatches, Args, CommandFactory};
+use folklore_api::{ApiError, ApiResult};
+use folklore_client::{Deadline, DeliveryProgress, Drops, HookClientError, HookExit};
+use folklore_config::SandboxTeams;
+use folklore_hooks::{FailureLog, HookSource, client};
+use folklore_pacing::timing;
+use folklore_workspace::Agent;
 use serde_json::Value;
 
 use super::{Cli, Context, Global};
-use crate::{
-    api::{ApiError, ApiResult},
-    interfaces::hooks::{Deadline, DeliveryProgress, Drops, FailureLog, HookClientError, HookExit, HookSource, client},
-    sharing::mailbox::SandboxTeams,
-    timing,
-    workspace::coding_agents::Agent,
-};
 
 const STDIN_TIMEOUT: Duration = Duration::from_millis(1_200);
 /// The work is abandoned after this time, even if the disk hangs.

@@ -13,6 +13,13 @@ use std::{
 };
 
 use clap::Args;
+use folklore_api::{
+    ApiError, ApiResult, BankLabel, CaseOptions, DEFAULT_INDUCE, FolderImport, ImportBound, ImportEvent, ImportReport,
+    ImportRequest, ImportResponse, ImportedFile, InBank, Labels, NoLesson, Overruled, Redacted, ResolvedBank, Shard,
+    Skipped, UndoRequest, Unlabelled,
+};
+use folklore_client::{Client, Download};
+use folklore_formats::{ImportNote, ImportNotes, NoteKind};
 use indicatif::ProgressBar;
 use serde::Serialize;
 use tempfile::TempDir;
@@ -25,14 +32,6 @@ use super::{
     table_args::{TableArgs, tables_in},
     upload,
     words::{bank_label, count, in_bank, len, replaced, whole_bank},
-};
-use crate::{
-    api::{
-        ApiError, ApiResult, BankLabel, CaseOptions, DEFAULT_INDUCE, FolderImport, ImportBound, ImportEvent,
-        ImportNote, ImportNotes, ImportReport, ImportRequest, ImportResponse, ImportedFile, InBank, Labels, NoLesson,
-        NoteKind, Overruled, Redacted, ResolvedBank, Shard, Skipped, UndoRequest, Unlabelled,
-    },
-    interfaces::client::{Client, Download},
 };
 
 /// Number of distinct "no lesson" reasons listed in the summary.
@@ -300,7 +299,7 @@ fn spool_stdin(args: &mut ImportArgs, context: &mut Context) -> ApiResult<Option
     let parent = if context.remote()?.is_some() {
         std::env::temp_dir()
     } else {
-        context.data()?.join(crate::learning::ingest::upload::DIR)
+        context.data()?.join(folklore_ingest::upload::DIR)
     };
     let failed = |error| ApiError::failed(format!("cannot copy standard input to {}: {error}", parent.display()));
     fs::create_dir_all(&parent).map_err(failed)?;
@@ -546,8 +545,9 @@ fn reasons(no_lesson: &[NoLesson]) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    use folklore_api::{Ask, DryRun, PromptView, Replaced};
+
     use super::*;
-    use crate::api::{Ask, DryRun, PromptView, Replaced};
 
     #[test]
     fn a_file_reads_as_one_line() {

@@ -1,11 +1,10 @@
 //! Warns when an export, a bundle or a repository gets only a part of a bank.
 
+use folklore_api::{ApiResult, BankListResponse};
+use folklore_client::{Client, typed};
+use folklore_formats::brief;
+
 use super::Context;
-use crate::{
-    api::{ApiResult, BankListResponse},
-    interfaces::client::{Client, typed},
-    privacy::sanitize::brief,
-};
 
 /// What a command takes from this node.
 pub(super) enum Taken {

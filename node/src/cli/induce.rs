@@ -3,18 +3,16 @@
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
+use folklore_api::{
+    ApiError, ApiResult, Ask, InduceAnswerRequest, InduceAnswerResponse, InduceRequest, InduceResponse,
+    MAX_INDUCED_ANSWER_BYTES, ModelRequest, PromptView, Scope,
+};
+use folklore_client as client;
 
 use super::{
     Context, attempts,
     input::{read_text, scopes},
     words::{count, len, replaced},
-};
-use crate::{
-    api::{
-        ApiError, ApiResult, Ask, InduceAnswerRequest, InduceAnswerResponse, InduceRequest, InduceResponse,
-        MAX_INDUCED_ANSWER_BYTES, ModelRequest, PromptView, Scope,
-    },
-    interfaces::client,
 };
 
 /// Model overrides, for backends that use a model.
@@ -87,7 +85,7 @@ pub(super) async fn run(args: InduceArgs, context: &mut Context) -> ApiResult<u8
         context.show(&answer, answered)?;
         let response: InduceAnswerResponse = client::typed(&answer)?;
         let nothing = response.lessons.is_empty() && response.verdict.is_none() && !response.problems.is_empty();
-        return Ok(if nothing { crate::api::ErrorCode::Failed.exit_code() } else { 0 });
+        return Ok(if nothing { folklore_api::ErrorCode::Failed.exit_code() } else { 0 });
     }
     let InduceArgs { runs, ask, backend, model, dry_run, scope, .. } = args;
     let request = InduceRequest { runs, ask, backend, model: model.into(), dry_run, scope };

@@ -3,18 +3,13 @@
 use std::path::Path;
 
 use clap::Args;
+use folklore_api::{ApiError, ApiResult, DefaultChange, JoinRequest, Joined, Ticket, TicketError, Tickets, TimeMs};
+use folklore_client::{Client, typed};
+use folklore_config::{DEFAULT_BANK, Home, HomeError};
 use folklore_protocol::Denial;
 use serde::Serialize;
 
 use super::{Context, bank, prompt, reachability, words::fields};
-use crate::{
-    api::{
-        ApiError, ApiResult, DefaultChange, JoinRequest, Joined, Tickets, TimeMs,
-        ticket::{Ticket, TicketError},
-    },
-    config::home::{DEFAULT_BANK, Home, HomeError},
-    interfaces::client::{Client, typed},
-};
 
 #[derive(Debug, Args)]
 pub(super) struct InitArgs {

@@ -3,12 +3,9 @@
 use std::{io::Read, num::NonZeroU64, ops::RangeInclusive, path::Path};
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
+use folklore_api::{ApiError, ApiResult, Scope, TimeMs};
 use folklore_protocol::LessonKind;
-
-use crate::{
-    api::{ApiError, ApiResult, Scope, TimeMs},
-    workspace::project::{Project, remote},
-};
+use folklore_workspace::{Project, remote};
 
 /// Accepts the name of one of `choices`, and lists the names in `--help`.
 pub(super) fn one_of<T: Copy + Send + Sync + 'static, const N: usize>(

@@ -8,21 +8,16 @@ mod sandbox;
 use std::{io, path::PathBuf};
 
 use clap::Args;
+use folklore_api::{ApiError, ApiResult};
+use folklore_hooks::{
+    CheckoutSetup, FailureLog, HookCommand, InstallScope, McpCommand, hooks_file, mcp_file, remove_duplicates,
+    set_hooks, set_mcp_server, set_up_checkout,
+};
+use folklore_workspace::Agent;
 use serde::Serialize;
 
 pub(super) use self::sandbox::enable_committed_hooks;
 use super::{Context, EXIT_SKIPPED, reachability};
-use crate::{
-    api::{ApiError, ApiResult},
-    interfaces::{
-        hooks::FailureLog,
-        install::{
-            CheckoutSetup, HookCommand, InstallScope, McpCommand, hooks_file, mcp_file, remove_duplicates, set_hooks,
-            set_mcp_server, set_up_checkout,
-        },
-    },
-    workspace::coding_agents::Agent,
-};
 
 const NO_ANTIGRAVITY: &str = "Folklore has no hooks for Antigravity CLI, which replaces Gemini CLI for individual \
                               accounts. To let it recall and teach, add `folklore mcp` to its MCP servers.";

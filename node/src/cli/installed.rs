@@ -3,19 +3,15 @@
 use std::path::{Path, PathBuf};
 
 use clap::ValueEnum;
+use folklore_api::{ApiResult, LOCAL_BANK};
+use folklore_banks::local_bank;
+use folklore_client::{Client, detach};
+use folklore_config::{Home, private_files as files};
+use folklore_hooks::{InstallScope, InstalledHook, hooks_file, installed_hooks};
 use folklore_os::dirs;
+use folklore_workspace::Agent;
 
 use super::{Context, background};
-use crate::{
-    api::{ApiResult, LOCAL_BANK},
-    banks::engine::local_bank,
-    config::{home::Home, private_files as files},
-    interfaces::{
-        client::{Client, detach},
-        install::{InstallScope, InstalledHook, hooks_file, installed_hooks},
-    },
-    workspace::coding_agents::Agent,
-};
 
 /// The subcommands that start a missing daemon. Those that agents and scripts drive report its absence instead.
 const STARTING_COMMANDS: &str = "status doctor stats ui teach list show recall edit remove why cure review approve rate \

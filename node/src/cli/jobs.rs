@@ -1,12 +1,12 @@
 //! `folklore jobs` and `folklore learn`: manage the queue of the learning model.
 
 use clap::{Args, Subcommand};
+use folklore_api::{ApiResult, HELD_TASKS, JobRequest, JobResponse, JobState, JobSubject, JobView, JobsResponse};
 
 use super::{
     Context,
     words::{count, table},
 };
-use crate::api::{ApiResult, HELD_TASKS, JobRequest, JobResponse, JobState, JobSubject, JobView, JobsResponse};
 
 #[derive(Debug, Args)]
 pub(super) struct JobsArgs {

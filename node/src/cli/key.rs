@@ -1,14 +1,12 @@
 //! `folklore key`: manages the node's key.
 
 use clap::Subcommand;
+use folklore_api::{ApiError, ApiResult};
+use folklore_config::{Home, HomeError};
+use folklore_sharing::rotation;
 use serde::Serialize;
 
 use super::Context;
-use crate::{
-    api::{ApiError, ApiResult},
-    config::home::{Home, HomeError},
-    sharing::rotation,
-};
 
 #[derive(Debug, Subcommand)]
 pub(super) enum KeyCommand {

@@ -1,19 +1,17 @@
 //! `folklore list`: list lessons by page, newest first.
 
 use clap::Args;
-use folklore_protocol::LessonKind;
+use folklore_api::{
+    ApiResult, BankLabel, BankListResponse, BankPolicy, BankRequest, DEFAULT_LIST_LIMIT, LOCAL_BANK, LessonOrder,
+    LessonPage, LessonQuery, LessonSummary, ListedLesson, MAX_LIST_LIMIT, TimeMs,
+};
+use folklore_client::{Client, typed};
+use folklore_protocol::{LessonKind, State as LessonState};
 
 use super::{
     Context,
     input::{kinds, number, one_of, project, time},
     words::{count, len, short_id, table, with_lines, written_by},
-};
-use crate::{
-    api::{
-        ApiResult, BankLabel, BankListResponse, BankPolicy, BankRequest, DEFAULT_LIST_LIMIT, LOCAL_BANK, LessonOrder,
-        LessonPage, LessonQuery, LessonState, LessonSummary, ListedLesson, MAX_LIST_LIMIT, TimeMs,
-    },
-    interfaces::client::{Client, typed},
 };
 
 const AGENT_COLUMN: usize = 3;

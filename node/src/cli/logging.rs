@@ -6,18 +6,16 @@ use tracing_subscriber::EnvFilter;
 
 /// The target of what a command tells its user. It is shown at every level.
 pub(super) const NOTES_TARGET: &str = "notes";
-/// The crates whose log `-v` makes more detailed.
-const OWN_CRATES: [&str; 5] =
-    ["folklore_node", "folklore_net", "folklore_models", "folklore_store", "folklore_protocol"];
+/// The start of the names of the crates whose log `-v` makes more detailed.
+const OWN_CRATES: &str = "folklore_";
 
 /// `FOLKLORE_LOG` overrides `verbose`. With `json`, each event is one JSON object on a line.
 pub(super) fn init(verbose: u8, json: bool) {
-    let own = |level: &str| OWN_CRATES.map(|name| format!("{name}={level}")).join(",");
     // Kademlia warns about an empty routing table, which is normal without a public bank.
     let filter = match verbose {
         0 => "warn,libp2p_kad=error".to_owned(),
-        1 => format!("warn,libp2p_kad=error,{}", own("info")),
-        2 => format!("info,libp2p_kad=error,{}", own("debug")),
+        1 => format!("warn,libp2p_kad=error,{OWN_CRATES}=info"),
+        2 => format!("info,libp2p_kad=error,{OWN_CRATES}=debug"),
         _ => "debug".to_owned(),
     };
     let filter = format!("{filter},{NOTES_TARGET}=info");

@@ -5,10 +5,10 @@ use std::{fs, io, path::PathBuf};
 use clap::{Args, CommandFactory};
 use clap_complete::Shell;
 use clap_mangen::Man;
+use folklore_api::{ApiError, ApiResult};
 use serde_json::json;
 
 use super::{Cli, Context, help::with_examples};
-use crate::api::{ApiError, ApiResult};
 
 #[derive(Debug, Args)]
 pub(super) struct CompletionsArgs {

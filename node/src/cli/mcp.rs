@@ -6,6 +6,13 @@ use std::{
 };
 
 use clap::Args;
+use folklore_api::{ApiError, ApiResult, ErrorCode, LOCAL_BANK};
+use folklore_api_server::{McpBackend, McpServer, Operation, Workspace};
+use folklore_client::{Client, Invocation, Remote, outdated, typed};
+use folklore_config::{Home, environment::STARTED_BY_MCP};
+use folklore_embedding::reranker::download_notice;
+use folklore_scope::Environment;
+use folklore_workspace::Agent;
 use parking_lot::Mutex;
 use rmcp::{
     ErrorData, RoleServer, ServerHandler, model,
@@ -14,17 +21,6 @@ use rmcp::{
 };
 
 use super::{Context, background::await_ready, up::home_config};
-use crate::{
-    api::{ApiError, ApiResult, ErrorCode, LOCAL_BANK},
-    config::{environment::STARTED_BY_MCP, home::Home},
-    embedding::reranker::download_notice,
-    environment::Environment,
-    interfaces::{
-        client::{Client, detach::Invocation, outdated, remote::Remote, typed},
-        mcp::{McpBackend, McpServer, Operation, Workspace},
-    },
-    workspace::coding_agents::Agent,
-};
 
 #[derive(Debug, Args)]
 pub(super) struct McpArgs {

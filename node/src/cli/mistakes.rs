@@ -4,12 +4,10 @@ mod answer;
 mod text;
 
 use clap::{Args, Subcommand};
+use folklore_api::{ApiError, ApiResult, MistakesReport, MistakesRequest};
+use folklore_client::typed;
 
 use super::Context;
-use crate::{
-    api::{ApiError, ApiResult, MistakesReport, MistakesRequest},
-    interfaces::client::typed,
-};
 
 /// A longer number is an id that happens to have no letter.
 const MAX_NUMBER_DIGITS: usize = 4;

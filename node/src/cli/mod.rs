@@ -92,16 +92,14 @@ use std::{
 };
 
 use clap::{ArgAction, ArgMatches, Args, CommandFactory, FromArgMatches, Parser, Subcommand, parser::ValueSource};
+use folklore_api::{ApiError, ApiResult, ErrorBody, ErrorCode, version};
+use folklore_client::{self as client, Client, Remote, lifeline, outdated};
+use folklore_config::Home;
+use folklore_scope::Environment;
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::value::RawValue;
 
-use crate::{
-    api::{ApiError, ApiResult, ErrorBody, ErrorCode, version},
-    config::home::Home,
-    environment::Environment,
-    interfaces::client::{self, Client, lifeline, outdated, remote::Remote},
-};
 use output::Output;
 use remote::RemoteArgs;
 
@@ -343,15 +341,15 @@ pub fn main(launch: impl Launch) -> ExitCode {
     run_process(up::boxed(launch))
 }
 
-/// Runs the `folklore` program: [`main`] with [`crate::daemon::run`]. It is not generic, so the calling crate compiles
+/// Runs the `folklore` program: [`main`] with `run`. It is not generic, so the calling crate compiles
 /// none of the daemon again.
 #[inline(never)]
 pub fn program() -> ExitCode {
-    if std::env::args_os().skip(1).eq([crate::scripts::ENGINE_ARGUMENT]) {
-        return folklore_script::serve();
+    if std::env::args_os().skip(1).eq([folklore_scripts::ENGINE_ARGUMENT]) {
+        return folklore_script_engine::serve();
     }
     version::Build::record(env!("BUILD_COMMIT"), env!("BUILD_COMMIT_TIME"));
-    main(crate::daemon::run)
+    main(folklore_daemon::run)
 }
 
 fn run_process(launch: up::BoxedLaunch) -> ExitCode {

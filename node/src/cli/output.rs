@@ -2,10 +2,10 @@
 
 use std::io::{self, ErrorKind, IsTerminal, Write};
 
+use folklore_api::{ApiError, ApiResult};
 use serde::Serialize;
 
 use super::logging::NOTES_TARGET;
-use crate::api::{ApiError, ApiResult};
 
 /// A subcommand's stdout and stderr.
 pub(super) struct Output {

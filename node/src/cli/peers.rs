@@ -1,19 +1,17 @@
 //! `folklore peers`: list each bank's members and this node's connections, or forget a peer.
 
 use clap::{Args, Subcommand};
+use folklore_api::{
+    ApiResult, BankHealth, DialInfo, DropPeer, MemberHealth, MemberState, NetworkHealth, PeerInfo, PeersResponse,
+    RouteKind, TimeMs,
+};
+use folklore_client::typed;
 use serde::Serialize;
 use serde_json::Value;
 
 use super::{
     Context,
     words::{bytes, count, indent, short_hash, table, when},
-};
-use crate::{
-    api::{
-        ApiResult, BankHealth, DialInfo, DropPeer, MemberHealth, MemberState, NetworkHealth, PeerInfo, PeersResponse,
-        RouteKind, TimeMs,
-    },
-    interfaces::client::typed,
 };
 
 #[derive(Debug, Args)]
@@ -166,8 +164,9 @@ fn complete(peer: &PeerInfo) -> String {
 
 #[cfg(test)]
 mod tests {
+    use folklore_api::CircuitInfo;
+
     use super::*;
-    use crate::api::CircuitInfo;
 
     #[test]
     fn a_listing_shows_the_limits_of_a_relay_and_pending_dials() {

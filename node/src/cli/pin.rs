@@ -1,14 +1,12 @@
 //! `folklore pin`: put a lesson first in a project's briefing, or show the briefing.
 
 use clap::Args;
+use folklore_api::{ApiError, ApiResult, BriefedLesson, Briefing, BriefingRequest, PinRequest};
+use folklore_workspace::Project;
 
 use super::{
     Context,
     words::{bank_label, short_id},
-};
-use crate::{
-    api::{ApiError, ApiResult, BriefedLesson, Briefing, BriefingRequest, PinRequest},
-    workspace::project::Project,
 };
 
 #[derive(Debug, Args)]

@@ -1,6 +1,9 @@
 //! `folklore project`: show and correct the names under which a project's lessons are found, or restore its lessons.
 
 use clap::Args;
+use folklore_api::{ApiError, ApiResult, RestoreRequest, TimeMs};
+use folklore_config::Home;
+use folklore_workspace::{ProjectHistory, project};
 use serde::Serialize;
 
 use super::{
@@ -8,11 +11,6 @@ use super::{
     restore::{self, Confirmation},
     team::current_project,
     words::fields,
-};
-use crate::{
-    api::{ApiError, ApiResult, RestoreRequest, TimeMs},
-    config::home::Home,
-    workspace::project::{self, ProjectHistory},
 };
 
 const RESTORE_OPTIONS: [&str; 4] = ["restore", "name", "bank", "dry_run"];

@@ -2,10 +2,9 @@
 
 use std::io::{self, IsTerminal};
 
-use crate::{
-    api::{ApiError, ApiResult},
-    cli::Context,
-};
+use folklore_api::{ApiError, ApiResult};
+
+use crate::cli::Context;
 
 pub(super) fn is_interactive(context: &Context) -> bool {
     context.shows_progress() && io::stdin().is_terminal()

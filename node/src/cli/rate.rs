@@ -1,15 +1,15 @@
 //! `folklore rate` and `folklore withdraw`: say what came of lessons, or retract one.
 
 use clap::{ArgGroup, Args};
+use folklore_api::{
+    ApiResult, FeedbackRequest, FeedbackResponse, ForBank, InBank, RateRequest, StandingResponse, WithdrawRequest,
+};
 use folklore_protocol::Verdict;
 
 use super::{
     Context,
     input::one_of,
     words::{in_bank, removed, standing, with_lines},
-};
-use crate::api::{
-    ApiResult, FeedbackRequest, FeedbackResponse, ForBank, InBank, RateRequest, StandingResponse, WithdrawRequest,
 };
 
 #[derive(Debug, Args)]

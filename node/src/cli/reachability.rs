@@ -1,16 +1,14 @@
 //! Warnings on stderr about tickets and banks that may not reach another machine, and about a daemon that has begun to
 //! listen beyond loopback.
 
+use folklore_api::{ApiResult, BankHealth, BankState, NetworkHealth, PeersResponse, Ticket, Tickets};
+use folklore_api_handlers::{REMEDY, limitation};
+use folklore_client::{Client, typed};
+use folklore_config::Home;
+use folklore_formats::brief;
 use folklore_protocol::AuthorId;
 
 use super::Context;
-use crate::{
-    api::{ApiResult, BankHealth, BankState, NetworkHealth, PeersResponse, Tickets, ticket::Ticket},
-    config::home::Home,
-    interfaces::client::{Client, typed},
-    memory::advice::{REMEDY, limitation},
-    privacy::sanitize::brief,
-};
 
 fn warn(context: &mut Context, warning: &str) {
     context.out.note(&format!("folklore: warning: {warning}"));

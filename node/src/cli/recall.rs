@@ -3,22 +3,21 @@
 use std::{collections::BTreeMap, ffi::OsString, time::Duration};
 
 use clap::{Args, ValueEnum};
+use folklore_api::{
+    ApiError, ApiResult, ContextRequest, ContextResponse, DEFAULT_K, Hit, HitExplanation, MAX_K,
+    MAX_RECALL_QUERY_BYTES, Nearest, RecallExplanation, RecallRequest, RecallResponse, Scope, SourcedHit,
+};
+use folklore_client as client;
 use folklore_fixes::tags::Tags;
 use folklore_protocol::LessonKind;
+use folklore_recall::compact;
+use folklore_store::search::recall::EmptyReason;
 
 use super::{
     Context,
     input::{kinds, number, read_bytes, scopes},
     show,
     words::{count, fields, indent, len, standing, state},
-};
-use crate::{
-    api::{
-        ApiError, ApiResult, ContextRequest, ContextResponse, DEFAULT_K, EmptyReason, Hit, HitExplanation, MAX_K,
-        MAX_RECALL_QUERY_BYTES, Nearest, RecallExplanation, RecallRequest, RecallResponse, Scope, SourcedHit,
-    },
-    interfaces::client,
-    recall::compact,
 };
 
 /// Size limit of a prompt block. The first hit is always included; others that do not fit are omitted and counted.
@@ -364,7 +363,7 @@ fn hit_text(number: usize, detailed: &SourcedHit) -> String {
 fn with_rivals(SourcedHit { hit, rivals, .. }: &SourcedHit) -> String {
     let mut text = hit.lesson.fields.content.clone();
     for rival in rivals {
-        let id = crate::api::short_id(&rival.id);
+        let id = folklore_api::short_id(&rival.id);
         text += &format!("\nCONFLICT with [{id}], by {}, which says: {}", rival.by, rival.content);
     }
     text
@@ -459,10 +458,10 @@ fn quoted(number: usize, SourcedHit { hit, reliance, .. }: &SourcedHit) -> Strin
 #[cfg(test)]
 mod tests {
     use clap::Parser;
-    use folklore_protocol::LessonDraft;
+    use folklore_api::{AskedPeers, GateExplanation, LessonView, Standing};
+    use folklore_protocol::{LessonDraft, State as LessonState};
 
     use super::*;
-    use crate::api::{AskedPeers, GateExplanation, LessonState, LessonView, Standing};
 
     const LESSON: &str = "bafkr4ihkr4ld3m4gqkjf4reryxsy2s5tkbxprqkow6fin2iiyvreuzzab4";
     const NODE: &str = "12D3KooWK99VoVxNE7XzyBwXEzW7xhK7Gpv85r9F3V3fyKSUKPH5";

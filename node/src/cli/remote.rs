@@ -3,14 +3,13 @@
 use std::{ffi::OsString, path::Path};
 
 use clap::{ArgMatches, Args, ValueHint, parser::ValueSource};
+use folklore_api::{ApiError, ApiResult};
+use folklore_client::Remote;
+use folklore_config::SandboxTeams;
+use folklore_hooks::CheckoutSetup;
+use folklore_workspace::{Agent, Project};
 
 use super::{Command, Context};
-use crate::{
-    api::{ApiError, ApiResult},
-    interfaces::{client::remote::Remote, install::CheckoutSetup},
-    sharing::mailbox::SandboxTeams,
-    workspace::{coding_agents::Agent, project::Project},
-};
 
 #[derive(Debug, Default, Args)]
 pub(super) struct RemoteArgs {

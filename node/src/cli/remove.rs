@@ -3,17 +3,15 @@
 use std::collections::BTreeSet;
 
 use clap::Args;
+use folklore_api::{
+    ApiError, ApiResult, LessonPage, LessonQuery, MAX_LIST_LIMIT, RemovalEffect, RemoveLessonsRequest, RemovedLesson,
+    RemovedLessons,
+};
+use folklore_client::typed;
 
 use super::{
     Context,
     words::{author, count, short_id},
-};
-use crate::{
-    api::{
-        ApiError, ApiResult, LessonPage, LessonQuery, MAX_LIST_LIMIT, RemovalEffect, RemoveLessonsRequest,
-        RemovedLesson, RemovedLessons,
-    },
-    interfaces::client::typed,
 };
 
 #[derive(Debug, Args)]

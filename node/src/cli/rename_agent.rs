@@ -1,12 +1,10 @@
 //! `folklore rename-agent`: give an agent another name, or join it with another agent.
 
 use clap::Args;
+use folklore_api::{ApiResult, ErrorCode, RenameAgentRequest, RenamedAgent};
+use folklore_client::typed;
 
 use super::{Context, prompt};
-use crate::{
-    api::{ApiResult, ErrorCode, RenameAgentRequest, RenamedAgent},
-    interfaces::client::typed,
-};
 
 #[derive(Debug, Args)]
 pub(super) struct RenameAgentArgs {

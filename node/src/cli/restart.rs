@@ -8,6 +8,9 @@ use std::{
     time::Instant,
 };
 
+use folklore_api::{ApiError, ApiResult};
+use folklore_client::{Invocation, Outdated, RestartLock, detach};
+use folklore_config::{Home, environment};
 use folklore_os::{private, process};
 use serde_json::Value;
 use sysinfo::{Pid, ProcessRefreshKind, ProcessesToUpdate, System, UpdateKind};
@@ -15,14 +18,6 @@ use sysinfo::{Pid, ProcessRefreshKind, ProcessesToUpdate, System, UpdateKind};
 use super::{
     background::{await_ready, pause, probe},
     down::terminate,
-};
-use crate::{
-    api::{ApiError, ApiResult},
-    config::{environment, home::Home},
-    interfaces::client::{
-        detach::{self, Invocation, RestartLock},
-        outdated::Outdated,
-    },
 };
 
 /// The settings that name files which `config show` does not open.

@@ -1,14 +1,12 @@
 //! `--restore` of `edit` and `project`: shows what going back would change, and does it once the user agrees.
 
 use clap::Args;
+use folklore_api::{ApiResult, RestoreChange, RestoreRequest, RestoreResponse, RestoredGrades, Span};
+use folklore_client::typed;
 
 use super::{
     Context, prompt,
     words::{count, short_id},
-};
-use crate::{
-    api::{ApiResult, RestoreChange, RestoreRequest, RestoreResponse, RestoredGrades, Span},
-    interfaces::client::typed,
 };
 
 const ROUTE: &str = "lessons/restore";

@@ -1,12 +1,12 @@
 //! `folklore resume`: continue or take over a run.
 
 use clap::Args;
+use folklore_api::{ApiResult, DEFAULT_K, ResumeRequest, ResumeResponse, StepView};
 
 use super::{
     Context, recall,
     words::{count, indent, len, one_line},
 };
-use crate::api::{ApiResult, DEFAULT_K, ResumeRequest, ResumeResponse, StepView};
 
 const UNCERTAIN_ADVICE: &str = "uncertain steps may have taken effect: check before repeating one, and list its \
                                 number in \"settles\" of the step that checks";

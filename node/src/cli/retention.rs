@@ -3,14 +3,12 @@
 use std::{num::NonZeroU64, time::Duration};
 
 use clap::Args;
+use folklore_api::{ApiResult, CaseRetention, RetentionPolicy, RetentionReport, RetentionRequest};
+use folklore_client::typed;
 
 use super::{
     Context,
     words::{bytes, count, fields},
-};
-use crate::{
-    api::{ApiResult, CaseRetention, RetentionPolicy, RetentionReport, RetentionRequest},
-    interfaces::client::typed,
 };
 
 /// Erasing compacts the database, which takes minutes for a large one.

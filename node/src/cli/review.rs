@@ -1,18 +1,16 @@
 //! `folklore review`, and the decisions on its lessons: `approve`, `endorse` and `dispute`.
 
 use clap::Args;
+use folklore_api::{
+    ApiResult, ConflictKind, DisputeRequest, DisputeResponse, EXCEPTION_FINDING, EndorseRequest, MAX_LIST_LIMIT,
+    RETRYING_FINDING, ReviewItem, ReviewQueue, ReviewRequest, SUSPENDED_FINDING, SiteBacklog, Span, short_id,
+};
+use folklore_client::typed;
+use folklore_recall::{Approval, ApproveRequest};
 
 use super::{
     Context, rate, share,
     words::{bank_label, count, indent, with_lines},
-};
-use crate::{
-    api::{
-        ApiResult, ConflictKind, DisputeRequest, DisputeResponse, EXCEPTION_FINDING, EndorseRequest, MAX_LIST_LIMIT,
-        RETRYING_FINDING, ReviewItem, ReviewQueue, ReviewRequest, SUSPENDED_FINDING, SiteBacklog, Span, short_id,
-    },
-    interfaces::client::typed,
-    recall::{Approval, ApproveRequest},
 };
 
 #[derive(Debug, Args)]

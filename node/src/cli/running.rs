@@ -3,9 +3,10 @@
 use std::{env, path::Path};
 
 use clap::Parser;
+use folklore_api::ApiResult;
+use folklore_client::detach;
 
 use super::{Cli, Command, background::probe, restart::process_of, up::SavedFlags};
-use crate::{api::ApiResult, interfaces::client::detach};
 
 /// The flags of the daemon that runs now, if one does. Empty if they cannot be read.
 pub(super) async fn running_flags(dir: &Path) -> ApiResult<Option<SavedFlags>> {

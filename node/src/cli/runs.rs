@@ -4,16 +4,14 @@ mod erasure;
 mod feedback;
 
 use clap::{Args, Subcommand};
+use folklore_api::{ApiResult, ListedRun, ListedRuns, RunsRequest, Successor};
+use folklore_event_handlers::unnamed_run_id;
+use folklore_scope::environment;
 
 use super::{
     Context,
     retention::{self, RetentionArgs},
     words::{short_node, table},
-};
-use crate::{
-    api::{ApiResult, ListedRun, ListedRuns, RunsRequest, Successor},
-    conversations::unnamed_run_id,
-    environment,
 };
 
 #[derive(Debug, Args)]

@@ -6,7 +6,11 @@ pub(super) mod report;
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum, builder::PossibleValuesParser};
+use folklore_api::{ApiError, ApiResult};
+use folklore_config::induction::PROVIDERS;
 use folklore_formats::Found;
+use folklore_workspace::{Agent, Project, find_transcripts, project::OPT_OUT_FILE, transcripts_dir};
+use folklore_writer::{Scan, ScanOptions, scan};
 use serde::Serialize;
 
 use self::{
@@ -14,15 +18,6 @@ use self::{
     report::{DEFAULT_LIMIT, Report},
 };
 use super::{Context, EXIT_SKIPPED};
-use crate::{
-    api::{ApiError, ApiResult},
-    config::induction::PROVIDERS,
-    learning::scan::{self, Scan, ScanOptions},
-    workspace::{
-        coding_agents::{Agent, find_transcripts, transcripts_dir},
-        project::{OPT_OUT_FILE, Project},
-    },
-};
 
 #[derive(Debug, Args)]
 pub(super) struct ScanArgs {

@@ -11,6 +11,9 @@ use std::{
 };
 
 use clap::{Args, Subcommand};
+use folklore_api::{ApiError, ApiResult};
+use folklore_client::detach;
+use folklore_config::{Config, Home, environment::service_variables};
 use folklore_os::private;
 use serde::Serialize;
 
@@ -25,11 +28,6 @@ use super::{
     running::{daemon_pid, running_flags},
     up::{SavedFlags, UpArgs},
     words::fields,
-};
-use crate::{
-    api::{ApiError, ApiResult},
-    config::{Config, environment::service_variables, home::Home},
-    interfaces::client::detach,
 };
 
 /// How long `install` waits for the daemon. A large store may take longer, which is no error.

@@ -8,7 +8,13 @@ use std::{
 };
 
 use clap::Args;
+use folklore_api::{
+    ApiError, ApiResult, BankLabel, Contribution, LessonView, MailboxList, MailboxRequest, SharePlaybookRequest,
+    ShareRequest,
+};
+use folklore_client::typed;
 use folklore_os::Replacement;
+use folklore_sharing::cannot;
 use serde::Serialize;
 
 use super::{
@@ -16,14 +22,6 @@ use super::{
     files::{is_stdio, replacement},
     prompt, team,
     words::{fields, indent, short_id},
-};
-use crate::{
-    api::{
-        ApiError, ApiResult, BankLabel, Contribution, LessonView, MailboxList, MailboxRequest, SharePlaybookRequest,
-        ShareRequest,
-    },
-    interfaces::client::typed,
-    sharing::transfer::cannot,
 };
 
 const OLD_DAEMON: &str = "Upgrade the daemon to get a text for an issue or a pull request";

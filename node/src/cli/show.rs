@@ -7,21 +7,19 @@ mod standing;
 use std::{collections::BTreeMap, time::Duration};
 
 use clap::Args;
+use folklore_api::{ApiResult, Author, ClaimView, DEFAULT_CLAIMS_LIMIT, MAX_CLAIMS_LIMIT, ShowRequest, ShowResponse};
+use folklore_client::typed;
+use folklore_pacing::timing;
 use folklore_protocol::LessonId;
+use folklore_recall::LessonAuthor;
+use folklore_scripts::routine::call_name_of;
 use folklore_store::{example::looks_like_example, lesson_class::Classified};
+use folklore_workspace::{Checkout, ProjectHistory, anchors, lack_notice};
 
 use super::{
     Context,
     input::number,
     words::{author, count, fields, written_by},
-};
-use crate::{
-    api::{ApiResult, Author, ClaimView, DEFAULT_CLAIMS_LIMIT, MAX_CLAIMS_LIMIT, ShowRequest, ShowResponse},
-    interfaces::client::typed,
-    recall::authorship::LessonAuthor,
-    scripts::routine::call_name_of,
-    timing,
-    workspace::project::{Checkout, ProjectHistory, anchors, lack_notice},
 };
 
 /// How long the checkout may be searched for the names in lessons.

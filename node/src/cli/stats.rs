@@ -6,12 +6,12 @@ mod overview;
 mod spending;
 
 use clap::Args;
+use folklore_api::{ApiResult, DEFAULT_STATS_DAYS, RepeatedError, Stats, StatsRequest, UsageCounts};
 
 use super::{
     Context, trail,
     words::{count, indent, len, short_id, table},
 };
-use crate::api::{ApiResult, DEFAULT_STATS_DAYS, RepeatedError, Stats, StatsRequest, UsageCounts};
 
 const TREND_CAVEAT: &str = "A trend alone proves nothing, because tasks, models and graders change too.";
 const CONTROL_HINT: &str = "To measure whether lessons help, withhold them from a random share of conversations:";

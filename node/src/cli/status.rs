@@ -1,12 +1,13 @@
 //! `folklore status`: print the node's identity, banks, peers and health.
 
+use folklore_api::{
+    ApiResult, EmbeddingInfo, InductionInfo, NatKind, NetworkInfo, Status, StorageInfo, ThreadCounts, Traffic,
+};
+
 use super::{
     Context, bank, peers,
     reachability::warn_of_listening,
     words::{bytes, count, fields, indent, short_node, table, with_lines},
-};
-use crate::api::{
-    ApiResult, EmbeddingInfo, InductionInfo, NatKind, NetworkInfo, Status, StorageInfo, ThreadCounts, Traffic,
 };
 
 pub(super) async fn run(context: &mut Context) -> ApiResult<u8> {

@@ -1,16 +1,15 @@
 //! `folklore step`: record a step given as JSON on stdin.
 
 use clap::Args;
+use folklore_api::{ApiError, ApiResult, ContextRequest, MeteredStepRequest, StepResponse};
+use folklore_api_server::MAX_STEP_BODY_BYTES;
+use folklore_client::typed;
 use serde_json::{Map, Value};
 
 use super::{
     Context,
     input::read_text,
     words::{removed, short_hash, with_lines},
-};
-use crate::{
-    api::{ApiError, ApiResult, ContextRequest, MeteredStepRequest, StepResponse, json},
-    interfaces::{client::typed, http::MAX_STEP_BODY_BYTES},
 };
 
 /// Reads a step from stdin: {"n":1,"think":…,"action":…,"observation":…}. "started":true marks an action with side
@@ -34,7 +33,8 @@ pub(super) async fn run(args: StepArgs, context: &mut Context) -> ApiResult<u8> 
         return Err(wrong("it is empty".into()));
     }
     // The daemon validates the fields, because it may be newer than this client.
-    let mut step: Map<String, Value> = json::read(text.as_bytes()).map_err(|error| wrong(error.to_string()))?;
+    let mut step: Map<String, Value> =
+        folklore_formats::json::read(text.as_bytes()).map_err(|error| wrong(error.to_string()))?;
     step.insert("run".into(), Value::String(args.run));
     let answer = client.post("step", &step).await?;
     let done: StepResponse = typed(&answer)?;

@@ -3,18 +3,15 @@
 use std::time::Duration;
 
 use clap::Args;
+use folklore_api::{
+    ApiResult, BankHealth, BankState, ErrorCode, MailboxStatus, PeersResponse, SyncRequest, SyncResponse, SyncedPeer,
+};
+use folklore_client as client;
 use serde::Serialize;
 
 use super::{
     Context, team,
     words::{count, table},
-};
-use crate::{
-    api::{
-        ApiResult, BankHealth, BankState, ErrorCode, MailboxStatus, PeersResponse, SyncRequest, SyncResponse,
-        SyncedPeer,
-    },
-    interfaces::client,
 };
 
 #[derive(Debug, Args)]

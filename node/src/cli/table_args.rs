@@ -7,9 +7,8 @@ use std::{
 };
 
 use clap::Args;
+use folklore_api::{ApiError, ApiResult, CaseOptions};
 use folklore_formats::table::{Mapping, is_spreadsheet};
-
-use crate::api::{ApiError, ApiResult, CaseOptions};
 
 const MAX_PROMPT_BYTES: u64 = 256 * 1024;
 

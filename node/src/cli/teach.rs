@@ -1,10 +1,22 @@
 //! `folklore teach`: store a rule, a lesson with trigger phrases or a lesson given as JSON, or answer a request for a lesson.
 
 use clap::Args;
+use folklore_api::{
+    ApiError, ApiResult, BankLabel, DEFAULT_PROJECT, LessonPage, LessonQuery, SHELL_AGENT, SupersedeEffect,
+    SupersedeResponse, WhyRequest, WhyResponse, dropped_code_points, spelling_warning,
+};
+use folklore_api_server::MAX_TEACH_BYTES;
+use folklore_banks::local_bank;
+use folklore_client::typed;
+use folklore_config::team_bank;
 use folklore_fixes::tags::{ALL_PROJECTS, CORRECTION, FACT, PROJECT_PREFIX};
+use folklore_ingest::title;
 use folklore_os::dirs;
-use folklore_protocol::{MAX_TAGS, MAX_TASK_BYTES};
+use folklore_privacy::readers::PRIVATE_TAG;
+use folklore_protocol::{MAX_TAGS, MAX_TASK_BYTES, State as LessonState};
+use folklore_recall::{OptionNames, teach_guidance};
 use folklore_store::run::{clean, one_line, shorten};
+use folklore_workspace::{Project, touched::pattern_from_root};
 use serde_json::{Map, Value, json};
 
 use super::{
@@ -12,20 +24,6 @@ use super::{
     input::{project, read_text, unfenced},
     installed, prompt,
     words::{in_bank, len, removed, replaced, short_id, with_lines},
-};
-use crate::{
-    api::{
-        ApiError, ApiResult, BankLabel, DEFAULT_PROJECT, LessonPage, LessonQuery, LessonState, SHELL_AGENT,
-        SupersedeEffect, SupersedeResponse, WhyRequest, WhyResponse, json,
-        spelling::{dropped_code_points, spelling_warning},
-    },
-    banks::engine::local_bank,
-    interfaces::{client::typed, http::MAX_TEACH_BYTES},
-    learning::teaching::title,
-    privacy::readers::PRIVATE_TAG,
-    recall::{OptionNames, teach_guidance},
-    sharing::mailbox::team_bank,
-    workspace::{project::Project, touched::pattern_from_root},
 };
 
 /// A briefing has room for only one or two rules of this length.
@@ -151,7 +149,7 @@ fn add_team(lesson: &mut Map<String, Value>, context: &Context) -> ApiResult<()>
         return Ok(());
     };
     let here = project(".")?;
-    let own = crate::workspace::project::tags(&here.name, &here.aliases);
+    let own = folklore_workspace::project::tags(&here.name, &here.aliases);
     let tags = lesson.get("tags").and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str);
     let projects: Vec<_> = tags.filter(|tag| tag.starts_with(PROJECT_PREFIX)).map(str::to_owned).collect();
     if !projects.is_empty() && !projects.iter().any(|tag| own.contains(tag)) {
@@ -251,7 +249,7 @@ async fn is_publishing_script(args: &TeachArgs, context: &Context) -> ApiResult<
     let Some(name) = args.bank.as_ref().filter(|_| !is_agents_shell()) else { return Ok(false) };
     // A token may teach without the right to list banks.
     let Ok(banks) = context.client()?.get("banks").await else { return Ok(false) };
-    let banks: crate::api::BankListResponse = crate::interfaces::client::typed(&banks)?;
+    let banks: folklore_api::BankListResponse = folklore_client::typed(&banks)?;
     Ok(banks.banks.iter().any(|bank| bank.public && (bank.name == *name || bank.id.starts_with(name))))
 }
 
@@ -354,12 +352,12 @@ fn request(text: &str, args: TeachArgs) -> ApiResult<Map<String, Value>> {
     if text.trim().is_empty() {
         return Err(wrong("it is empty".into()));
     }
-    let mut lesson: Map<String, Value> = match json::read(text.as_bytes()) {
+    let mut lesson: Map<String, Value> = match folklore_formats::json::read(text.as_bytes()) {
         Ok(lesson) => lesson,
         Err(_) if args.episode.is_some() => Map::from_iter([("content".to_owned(), text.into())]),
         // Cleaning is the last resort, because the daemon cannot report the characters that it removes.
-        Err(_) => json::read(unfenced(text).as_bytes())
-            .or_else(|_| json::read(unfenced(&clean(text)).as_bytes()))
+        Err(_) => folklore_formats::json::read(unfenced(text).as_bytes())
+            .or_else(|_| folklore_formats::json::read(unfenced(&clean(text)).as_bytes()))
             .map_err(|error| wrong(error.to_string()))?,
     };
     for (_, tag) in [(args.temporary, "temporary"), (args.risky, "risky")].into_iter().filter(|(is_set, _)| *is_set) {

@@ -8,6 +8,13 @@ mod without_remote;
 use std::time::Duration;
 
 use clap::Subcommand;
+use folklore_api::{
+    ApiError, ApiResult, CommunityRequest, GitEnvironment, MailboxList, MailboxRequest, MailboxStatus, PublishedBank,
+    TeamOwnerRequest, TeamRemoveRequest,
+};
+use folklore_client::typed;
+use folklore_config::{Home, TeamInvitation, team_bank};
+use folklore_workspace::{Project, TeamFile};
 use serde::Serialize;
 use serde_json::value::RawValue;
 
@@ -16,16 +23,6 @@ pub(super) use self::{
     report::{exit_code, synced},
 };
 use super::{Context, background::ensure_running, words::count};
-use crate::{
-    api::{
-        ApiError, ApiResult, CommunityRequest, GitEnvironment, MailboxList, MailboxRequest, MailboxStatus,
-        PublishedBank, TeamOwnerRequest, TeamRemoveRequest,
-    },
-    config::home::Home,
-    interfaces::client::typed,
-    sharing::mailbox::{invitation::TeamInvitation, team_bank},
-    workspace::project::{Project, TeamFile},
-};
 
 /// The daemon ends a transfer that stalls, so this bounds only one that is slow.
 pub(super) const SYNC_TIME: Duration = Duration::from_secs(3600);
@@ -145,7 +142,7 @@ async fn mailboxes(route: &str, request: &MailboxRequest, context: &Context) -> 
 fn has_mailboxes(context: &Context) -> bool {
     context
         .data()
-        .is_ok_and(|dir| !crate::sharing::mailbox::JoinedMailbox::load(&Home::at(&dir)).is_ok_and(|all| all.is_empty()))
+        .is_ok_and(|dir| !folklore_config::JoinedMailbox::load(&Home::at(&dir)).is_ok_and(|all| all.is_empty()))
 }
 
 /// Syncs the local home's mailboxes for `folklore sync`.
@@ -166,12 +163,8 @@ pub(super) async fn community(request: CommunityRequest, context: &mut Context) 
         if context.remote()?.is_none() {
             ensure_running(&context.data()?, &[]).await?;
         }
-        super::list::preview_bank(
-            bank.clone(),
-            &crate::workspace::project::remote::without_credentials(&remote),
-            context,
-        )
-        .await;
+        super::list::preview_bank(bank.clone(), &folklore_workspace::remote::without_credentials(&remote), context)
+            .await;
     }
     let route = if publishes { "bank/publish" } else { "bank/follow" };
     let published = super::incomplete::Taken::One(bank.clone());

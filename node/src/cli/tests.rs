@@ -7,13 +7,11 @@ use std::{
 };
 
 use clap::CommandFactory;
+use folklore_api::UpReady;
+use folklore_config::{DaemonNotice, UpOptions};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::{
-    api::UpReady,
-    config::{home::DaemonNotice, settings::UpOptions},
-};
 
 #[derive(Clone, Default)]
 struct Captured(Arc<Mutex<Vec<u8>>>);
@@ -260,7 +258,7 @@ fn a_ticket_is_checked_before_a_home_is_made_and_kept_for_the_daemon() {
     let (code, _, err) = command(&data, &["init", "--join", "nonsense"], "");
     assert!(code == 2 && err.contains("not a ticket") && !data.exists(), "{err}");
     let owner = folklore_protocol::Keypair::from_seed(&[1; 32]).author();
-    let ticket = crate::api::ticket::Ticket::new(owner, [7; 16], "team", vec![]).unwrap();
+    let ticket = folklore_api::Ticket::new(owner, [7; 16], "team", vec![]).unwrap();
     let (code, out, _) = command(&data, &["init", "--json", "--join", &ticket.to_string()], "");
     let made: Value = serde_json::from_str(&out).unwrap();
     assert_eq!(

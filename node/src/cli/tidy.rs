@@ -11,6 +11,14 @@ use std::{
 };
 
 use clap::Args;
+use folklore_api::{
+    ApiError, ApiResult, AppliedPlan, ApplyPlanRequest, ModelPlan, TidyPlan, TidyProposal, TidyRequest, TidyWork,
+    UndonePass,
+};
+use folklore_api_server::MAX_BODY_BYTES;
+use folklore_client::typed;
+use folklore_sharing::cannot;
+use folklore_workspace::Project;
 use serde::Serialize;
 
 use super::{
@@ -18,15 +26,6 @@ use super::{
     input::{read_text, unfenced},
     prompt,
     words::count,
-};
-use crate::{
-    api::{
-        ApiError, ApiResult, AppliedPlan, ApplyPlanRequest, ModelPlan, TidyPlan, TidyProposal, TidyRequest, TidyWork,
-        UndonePass, json,
-    },
-    interfaces::{client::typed, http::MAX_BODY_BYTES},
-    sharing::transfer::cannot,
-    workspace::project::Project,
 };
 
 /// Every change waits for the disk.
@@ -121,7 +120,7 @@ impl Pass<'_> {
             let mut opened = File::open(file).map_err(cannot(format!("read {}", file.display())))?;
             read_text(&mut opened, MAX_BODY_BYTES, "the plan")?
         };
-        let plan = json::read(unfenced(&text).as_bytes()).map_err(|error| {
+        let plan = folklore_formats::json::read(unfenced(&text).as_bytes()).map_err(|error| {
             ApiError::bad_request(format!("the plan is not valid: {error}; 'folklore tidy' shows its form"))
         })?;
         let outcome = self.apply(plan).await?;

@@ -1,9 +1,9 @@
 //! `folklore token`: create, list and revoke lasting tokens.
 
 use clap::Subcommand;
+use folklore_api::{ApiResult, CreatedToken, TokenCreateRequest, TokenInfo, TokenList, TokenRevokeRequest, TokenScope};
 
 use super::{Context, words::table};
-use crate::api::{ApiResult, CreatedToken, TokenCreateRequest, TokenInfo, TokenList, TokenRevokeRequest, TokenScope};
 
 #[derive(Debug, Subcommand)]
 pub(super) enum TokenCommand {

@@ -1,10 +1,11 @@
 //! Prints a lesson's trail and the ranking of lessons, for `show`, `why` and `stats`.
 
-use super::words::{author, count, fields, indent, len, one_line, short_id, short_node, table, with_lines};
-use crate::{
-    api::{Author, GradedRuns, LessonOrigin, LessonRanking, LessonTrail, RankedLesson, RunSummary, SiteResults},
-    conversations::gateway_run_name,
+use folklore_api::{
+    Author, GradedRuns, LessonOrigin, LessonRanking, LessonTrail, RankedLesson, RunSummary, SiteResults,
 };
+use folklore_event_handlers::gateway_run_name;
+
+use super::words::{author, count, fields, indent, len, one_line, short_id, short_node, table, with_lines};
 
 /// The runs behind a lesson that `show` lists.
 const MAX_RUNS: usize = 3;

@@ -7,14 +7,12 @@ use std::{
 };
 
 use clap::Args;
+use folklore_api::{ApiResult, LoginLink, LoginLinkRequest, TimeMs};
+use folklore_client as client;
 use reqwest::Url;
 use serde::Serialize;
 
 use super::{Context, input::seconds};
-use crate::{
-    api::{ApiResult, LoginLink, LoginLinkRequest, TimeMs},
-    interfaces::client,
-};
 
 #[derive(Debug, Args)]
 pub(super) struct UiArgs {

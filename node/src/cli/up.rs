@@ -10,6 +10,11 @@ use std::{
     time::Instant,
 };
 
+use folklore_api::{ApiError, ApiResult, UpReady};
+use folklore_client::{RestartLock, detach, lifeline};
+use folklore_config::{Config, Home, HomeError, HomeLock, LogFormat, UpOptions, environment::STARTED_BY_GATEWAY};
+use folklore_daemon::Provision;
+use folklore_embedding::{EmbedderSettings, reranker::download_notice};
 use folklore_os::process;
 use futures::future::LocalBoxFuture;
 use tokio::sync::oneshot;
@@ -20,21 +25,6 @@ pub(super) use self::{
     saved::{SavedFlags, home_config},
 };
 use super::{Context, background, down, logging, restart::process_of, wait};
-use crate::{
-    api::{ApiError, ApiResult, UpReady},
-    config::{
-        Config,
-        environment::STARTED_BY_GATEWAY,
-        home::{Home, HomeError, HomeLock},
-        settings::{LogFormat, UpOptions},
-    },
-    daemon::Provision,
-    embedding::{EmbedderSettings, reranker::download_notice},
-    interfaces::client::{
-        detach::{self, RestartLock},
-        lifeline,
-    },
-};
 
 /// Runs a daemon on a locked home. It signals readiness, stops on cancellation, and returns once the store is flushed
 /// and closed.

@@ -7,22 +7,15 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use folklore_formats::{Found, ReadOptions, outcomes::Outcomes};
+use folklore_api::{
+    ApiError, ApiResult, ImportRequest, MAX_UPLOAD_BYTES, MAX_UPLOAD_FILES, Skipped, UploadFile, UploadManifest,
+};
+use folklore_client::UPLOAD_CHUNK_BYTES;
+use folklore_formats::{Found, ImportNotes, NoteKind, ReadOptions, outcomes::Outcomes};
+use folklore_workspace::{Survey, note_origin, notes::is_note_file};
 use futures::{StreamExt, TryStreamExt, stream};
 use tokio::io::AsyncReadExt;
 use tokio_util::io::ReaderStream;
-
-use crate::{
-    api::{
-        ApiError, ApiResult, ImportNotes, ImportRequest, MAX_UPLOAD_BYTES, MAX_UPLOAD_FILES, NoteKind, Skipped,
-        UploadFile, UploadManifest,
-    },
-    interfaces::client::UPLOAD_CHUNK_BYTES,
-    workspace::{
-        coding_agents::Survey,
-        notes::{is_note_file, origin::note_origin},
-    },
-};
 
 /// A local file and its entry in the manifest.
 struct Source {

@@ -7,23 +7,22 @@ mod versions;
 use std::collections::{BTreeMap, BTreeSet};
 
 use clap::Args;
+use folklore_api::{
+    ApiError, ApiResult, Check, ConversationReport, ErrorReport, GivenLesson, GivenState, LessonInBank, LessonName,
+    LessonTrail, PrecedentCase, Reason, RequestReport, RunReport, SetAsideLesson, SetAsideReason, WhyRequest,
+    WhyResponse,
+};
+use folklore_client::typed;
 use folklore_fixes::lesson_text::HIDDEN_ERROR;
+use folklore_privacy::RunKind;
+use folklore_protocol::State as LessonState;
+use folklore_run_log::episodes::MAX_REQUESTS;
+use folklore_workspace::{Project, project::OPT_OUT_FILE};
 use serde::Serialize;
 
 use super::{
     Context, doctor, show, trail,
     words::{count, indent, short_hash, short_id, table, with_lines},
-};
-use crate::{
-    api::{
-        ApiError, ApiResult, Check, ConversationReport, ErrorReport, GivenLesson, GivenState, LessonInBank, LessonName,
-        LessonState, LessonTrail, PrecedentCase, Reason, RequestReport, RunReport, SetAsideLesson, SetAsideReason,
-        WhyRequest, WhyResponse,
-    },
-    interfaces::client::typed,
-    learning::episodes::MAX_REQUESTS,
-    privacy::run_policy::RunKind,
-    workspace::project::{OPT_OUT_FILE, Project},
 };
 
 const IN_CONTROL_GROUP: &str = "No lesson was added to its prompt, because it is in the control group.";

@@ -1,6 +1,6 @@
 //! Formatting helpers for text output.
 
-use crate::api::{Author, BankLabel, Redacted, Replaced, Standing, TimeMs, WriterKind};
+use folklore_api::{Author, BankLabel, Redacted, Replaced, Standing, TimeMs, WriterKind};
 
 /// Characters of a lesson id in a list: 7 are the same for all, 13 remain to tell a million apart.
 const SHORT_LESSON_ID: usize = 20;

@@ -38,6 +38,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_pacing::timing;
 use serde::Serialize;
 use tokio::time::timeout;
 
@@ -47,8 +48,6 @@ use precedents::Gain;
 use routines::Saving;
 use sites::Sites;
 use trial::Trial;
-
-use crate::timing;
 
 /// The demo fails if it takes longer than this.
 pub const LIMIT: Duration = Duration::from_secs(120);

@@ -1,5 +1,6 @@
 //! An agent that answers questions from the shop's API. It knows only its model's base URL.
 
+use folklore_api::{SCRIPT_TOOL, ScriptResponse};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -8,7 +9,6 @@ use super::{
     chat::{ChatClient, only_argument, parsed_call, tool},
     shop::{self, FETCH, SEARCH_DOCS, Topic},
 };
-use crate::{api::ScriptResponse, scripts::SCRIPT_TOOL};
 
 const SYSTEM_PROMPT: &str = "You answer questions about a shop's tickets from its API.";
 const SCRIPT_DESCRIPTION: &str = "Run the body of a JavaScript generator function, to do several turns' work in one. \

@@ -1,5 +1,6 @@
 //! The scripted model of the routines' scene. It plays the agent's model and the writer, and reads only its prompt.
 
+use folklore_api::SCRIPT_TOOL;
 use serde_json::{Value, json};
 
 use super::{
@@ -7,7 +8,6 @@ use super::{
     returns_model,
     shop::{FETCH, SEARCH_DOCS, TOPICS, Topic},
 };
-use crate::scripts::SCRIPT_TOOL;
 
 pub(super) fn respond(request: &Value) -> Value {
     let prompt = prompt_of(request);

@@ -8,6 +8,12 @@ use std::{
     process::{Output, Stdio},
 };
 
+use folklore_api::{
+    ApiResult, BankInviteResponse, BeginResponse, BlockRequest, ContextResponse, DoctorResponse, LessonPage,
+    LessonTrail, MistakeInfo, MistakesReport, ShowResponse, Status, TeachResponse,
+};
+use folklore_client::{Client, Lifeline, detach, typed};
+use folklore_config::{DEFAULT_BANK, Home};
 use folklore_protocol::LessonDraft;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Value, json, value::RawValue};
@@ -17,14 +23,6 @@ use tokio::{
 };
 
 use super::{DemoError, Step};
-use crate::{
-    api::{
-        ApiResult, BankInviteResponse, BeginResponse, BlockRequest, ContextResponse, DoctorResponse, LessonPage,
-        LessonTrail, MistakeInfo, MistakesReport, ShowResponse, Status, TeachResponse,
-    },
-    config::home::{DEFAULT_BANK, Home},
-    interfaces::client::{Client, detach, lifeline::Lifeline, typed},
-};
 
 type Fallible<T> = Result<T, Box<dyn Error>>;
 

@@ -6,10 +6,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_client::detach;
 use futures::future::try_join_all;
 
 use super::{Step, site::Site, until};
-use crate::interfaces::client::detach;
 
 pub(super) struct Sites {
     pub north: Site,

@@ -1,10 +1,10 @@
 //! The scene in which graded runs at two sites stop a wrong lesson at all three.
 
+use folklore_api::{GradedRuns, LessonTrail, MCP_AGENT, SiteResults};
 use serde::Serialize;
 use serde_json::json;
 
 use super::{DemoError, Step, site::Site, sites::Sites, until};
-use crate::api::{GradedRuns, LessonTrail, MCP_AGENT, SiteResults};
 
 const TASK: &str = "Quote the crate rate.";
 const WRONG_LESSON: &str = "Add a tenth to the crate rate.";

@@ -2,15 +2,13 @@
 
 use std::collections::{HashMap, VecDeque};
 
+use folklore_formats::usage::{TokenUsage, UsageByModel};
+use folklore_privacy::redacted;
 use folklore_protocol::BankId;
 use folklore_store::example::agent::may_be_same;
 use serde::{Deserialize, Serialize};
 
 use super::{days::Day, run_ledger::encoding};
-use crate::{
-    api::{TokenUsage, UsageByModel},
-    privacy::sanitize::redacted,
-};
 
 /// The agents that are told apart in a report, and whose tools are remembered.
 const MAX_AGENTS: usize = 256;
@@ -20,17 +18,17 @@ const NAMED_TOOLS: usize = 3;
 const MAX_TOOL_NAME_BYTES: usize = 64;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct AgentKey {
+pub struct AgentKey {
     /// Empty if it has none.
     pub project: String,
-    /// In a fleet, the first of its [work tags](crate::recall::kind_of_work).
+    /// In a fleet, the first of its work tags.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub work: Option<String>,
 }
 
 impl AgentKey {
     /// An agent stays the same through small edits of its prompt, as it does for its playbook.
-    pub(super) fn is_same(&self, other: &Self) -> bool {
+    pub(crate) fn is_same(&self, other: &Self) -> bool {
         self.project == other.project
             && self.work.is_some() == other.work.is_some()
             && may_be_same(self.work.as_slice(), other.work.as_slice())
@@ -38,16 +36,16 @@ impl AgentKey {
 }
 
 /// Gives the name of the agent with some work tags.
-pub(crate) type NameOf = Box<dyn Fn(&[String]) -> Option<String> + Send + Sync>;
+pub type NameOf = Box<dyn Fn(&[String]) -> Option<String> + Send + Sync>;
 
 /// An agent in a report. The first key that was seen stands for the others.
-pub(super) struct NamedKey {
+pub(crate) struct NamedKey {
     pub key: AgentKey,
     pub name: String,
 }
 
 /// A value for each agent.
-pub(super) struct ByAgent<'n, T> {
+pub(crate) struct ByAgent<'n, T> {
     pub agents: Vec<(NamedKey, T)>,
     positions: HashMap<AgentKey, Option<usize>>,
     name_of: Option<&'n NameOf>,
@@ -94,7 +92,7 @@ impl<'n, T: Default> ByAgent<'n, T> {
 /// The part of `stats.json` that is about agents.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct AgentLedger {
+pub(crate) struct AgentLedger {
     /// A work tag and its agent's first tools, oldest first.
     tools: VecDeque<(String, String)>,
     /// Oldest first.
@@ -102,7 +100,7 @@ pub(super) struct AgentLedger {
 }
 
 #[derive(Clone, Serialize, Deserialize)]
-pub(super) struct WriterRow {
+pub(crate) struct WriterRow {
     pub day: Day,
     #[serde(with = "encoding::bank")]
     pub bank: BankId,
@@ -114,7 +112,7 @@ pub(super) struct WriterRow {
 }
 
 /// Adds the writer's tokens of an earlier release, which kept only a `total`, as input of an unknown model.
-pub(super) fn with_total(mut usage: UsageByModel, total: u64) -> UsageByModel {
+pub(crate) fn with_total(mut usage: UsageByModel, total: u64) -> UsageByModel {
     usage.sum += TokenUsage::reported(total.saturating_sub(usage.total()), 0, 0);
     usage
 }

@@ -2,22 +2,21 @@
 
 use std::ops::{Add, Sub};
 
-use crate::{
-    api::{RunPrice, TokenUsage, UsageByModel},
-    config::settings::{Prices, TOKEN_KINDS, priced_name},
-};
+use folklore_api::RunPrice;
+use folklore_config::{Prices, TOKEN_KINDS, priced_name};
+use folklore_formats::usage::{TokenUsage, UsageByModel};
 
 /// Stands for the model of tokens that name none, in reports and in the settings.
 const UNKNOWN_MODEL: &str = "unknown";
 const TOKENS_PER_PRICE: f64 = 1e6;
 
 /// The weight of each of [`TOKEN_KINDS`] in a comparison without prices. No amount of money is derived from these.
-pub(super) const USUAL_RATIOS: [f64; TOKEN_KINDS.len()] = [1.0, 0.1, 1.25, 2.0, 5.0];
+pub(crate) const USUAL_RATIOS: [f64; TOKEN_KINDS.len()] = [1.0, 0.1, 1.25, 2.0, 5.0];
 
 /// The tokens of each of [`TOKEN_KINDS`]. No token is in two.
-pub(super) type KindCounts = [u64; TOKEN_KINDS.len()];
+pub(crate) type KindCounts = [u64; TOKEN_KINDS.len()];
 
-pub(super) fn by_kind(tokens: &TokenUsage) -> KindCounts {
+pub(crate) fn by_kind(tokens: &TokenUsage) -> KindCounts {
     [
         tokens.input_tokens.saturating_sub(tokens.cached_input_tokens).saturating_sub(tokens.cache_write_tokens),
         tokens.cached_input_tokens,
@@ -58,7 +57,7 @@ impl BilledModel {
     }
 }
 
-pub(super) fn by_model(usage: &UsageByModel) -> impl Iterator<Item = (BilledModel, TokenUsage)> {
+pub(crate) fn by_model(usage: &UsageByModel) -> impl Iterator<Item = (BilledModel, TokenUsage)> {
     usage.parts().map(|(served_by, tokens)| {
         let model = served_by.model.unwrap_or(UNKNOWN_MODEL).to_owned();
         (BilledModel { model, tier: served_by.tier.map(String::from) }, tokens)
@@ -85,7 +84,7 @@ pub(crate) fn run_price(usage: &UsageByModel, prices: &Prices) -> Option<RunPric
 
 /// What some calls have cost, or a share of that.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Charge {
+pub(crate) struct Charge {
     pub tokens: f64,
     /// By [`USUAL_RATIOS`], whatever the model.
     pub weighted_tokens: f64,

@@ -9,12 +9,11 @@ mod tests;
 
 use std::collections::{BTreeMap, VecDeque};
 
+use folklore_api::{ModelTurn, RunCost, TimeMs, script_id_in};
 use folklore_fixes::step::StepKind;
-use folklore_formats::usage::{ModelCall, RunUsage};
+use folklore_formats::usage::{ModelCall, RunUsage, TokenUsage, UsageByModel};
 use folklore_store::run::Step;
 use serde::{Deserialize, Serialize};
-
-use crate::api::{ModelTurn, RunCost, TimeMs, TokenUsage, UsageByModel, script_id_in};
 
 /// The turns that are kept one by one. Earlier ones remain in the totals.
 const MAX_TURNS: usize = 256;
@@ -25,7 +24,7 @@ const MAX_CONTEXTS: usize = 64;
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct CostMeter {
+pub struct CostMeter {
     turns: TurnLog,
     /// Whether `turns` were reported, which ends the inferring.
     is_reported: bool,
@@ -40,7 +39,7 @@ pub(crate) struct CostMeter {
 
 /// What a meter has added up.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Measured {
+pub struct Measured {
     pub cost: RunCost,
     pub turns: Vec<ModelTurn>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -78,19 +77,19 @@ impl Measured {
 }
 
 /// A script is none, because its own calls count.
-pub(crate) fn is_tool_call(action: &str, observation: &str) -> bool {
+pub fn is_tool_call(action: &str, observation: &str) -> bool {
     StepKind::of(action) == StepKind::Call && script_id_in(observation).is_none()
 }
 
 /// A call without a time of its own gets `otherwise`.
-pub(crate) fn reported_turn(call: &ModelCall, otherwise: TimeMs) -> ModelTurn {
+pub fn reported_turn(call: &ModelCall, otherwise: TimeMs) -> ModelTurn {
     let began = call.began_ms.map_or(otherwise, TimeMs);
     ModelTurn { after_step: call.after_step, began, duration_ms: call.duration_ms, tokens: call.tokens.clone() }
 }
 
 /// What a list can filter and sort an open run by. An ended one has the same in its row of the index.
 #[derive(Clone, Default)]
-pub(crate) struct RunFigures {
+pub struct RunFigures {
     pub cost: Option<RunCost>,
     pub error_causes: Vec<String>,
     /// The tag of its agent's kind of work.
@@ -98,7 +97,7 @@ pub(crate) struct RunFigures {
 }
 
 /// A prompt, or a call with its result.
-pub(crate) struct MeteredStep<'a> {
+pub struct MeteredStep<'a> {
     pub subagent: Option<&'a str>,
     /// The step's number, or 0 for the task.
     pub n: u32,

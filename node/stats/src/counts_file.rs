@@ -8,18 +8,15 @@ use std::{
     sync::atomic::{AtomicBool, Ordering},
 };
 
+use folklore_config::private_files::{self as files, FileError};
+use folklore_store::integrity::{
+    self,
+    notes::{self, Note},
+};
 use parking_lot::Mutex;
 use serde::{Serialize, de::DeserializeOwned};
 
-use crate::{
-    config::private_files::{self as files, FileError},
-    integrity::{
-        self,
-        notes::{self, Note},
-    },
-};
-
-pub(crate) struct CountsFile<T> {
+pub struct CountsFile<T> {
     /// `None` for counts that are never saved.
     path: Option<PathBuf>,
     counts: Mutex<T>,
@@ -63,7 +60,7 @@ impl<T: Clone + Default + Serialize + DeserializeOwned> CountsFile<T> {
 }
 
 /// `None` if the file is damaged. `doctor` then reports the loss, and the caller must replace the file.
-pub(super) fn read_counts<T: Default + DeserializeOwned>(path: &Path) -> Option<T> {
+pub(crate) fn read_counts<T: Default + DeserializeOwned>(path: &Path) -> Option<T> {
     let counts = files::at(path, || match files::optional(fs::read(path))? {
         Some(bytes) => Ok(integrity::decode::<T>(path, &bytes)?),
         None => Ok(T::default()),
@@ -76,6 +73,6 @@ pub(super) fn read_counts<T: Default + DeserializeOwned>(path: &Path) -> Option<
 }
 
 /// 32 bits of the hash of `text`, in hex. It stands for a text in a file that must hold none.
-pub(crate) fn short_hash(text: &str) -> String {
+pub fn short_hash(text: &str) -> String {
     blake3::hash(text.as_bytes()).to_hex()[..8].to_owned()
 }

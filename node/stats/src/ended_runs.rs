@@ -3,7 +3,7 @@
 //! Pass rates and the list of finished runs are both read from it. A run has one row, so a new grade moves its count.
 //! The oldest rows are folded into daily totals, which no later grade changes.
 
-mod lesson_uses;
+pub(crate) mod lesson_uses;
 mod pass_rates;
 #[cfg(test)]
 mod tests;
@@ -14,21 +14,19 @@ use std::{
     sync::Arc,
 };
 
+use folklore_api::{ApiResult, GradeCounts, MAX_STATS_DAYS, RunCost, TimeMs, is_same_score};
+use folklore_config::private_files::{FileError, HOOKS_DIR};
 use folklore_protocol::{BankId, LessonId, Outcome, RunDigest};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::lesson_uses::{CountedLessons, LessonKey, LessonUses, UseCounts};
+pub(crate) use self::lesson_uses::LessonUses;
 use super::{
     days::{DAY_MS, first_ms},
     given_counts::GivenCount,
     line_log::LineLog,
     run_ledger::{RunKey, encoding},
     token_counters::TokenCounters,
-};
-use crate::{
-    api::{ApiResult, GradeCounts, MAX_STATS_DAYS, RunCost, TimeMs, is_same_score},
-    config::private_files::{FileError, HOOKS_DIR},
 };
 
 const FILE: &str = "ended.jsonl";
@@ -43,7 +41,7 @@ const OTHER_PROJECTS: &str = "(others)";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum EndedKind {
+pub enum EndedKind {
     Conversation,
     Recorded,
     /// A recorded run that another node has taken over. It counts there.
@@ -51,7 +49,7 @@ pub(crate) enum EndedKind {
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) struct EndedRun {
+pub struct EndedRun {
     pub kind: EndedKind,
     /// The id that `runs` lists. A conversation that begins again after its deletion has the same one.
     pub id: String,
@@ -77,7 +75,7 @@ pub(crate) struct EndedRun {
     /// Likewise, the counts of each of its first precedents.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub given_precedents: Vec<Vec<GivenCount>>,
-    /// In a fleet, the tag of the [kind of work](crate::recall::kind_of_work) of the agent that began it.
+    /// In a fleet, the tag of the kind of work of the agent that began it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub work: Option<String>,
     /// `None` for a run of an earlier release.
@@ -93,7 +91,7 @@ pub(crate) struct EndedRun {
 
 impl EndedRun {
     /// See [`RunCost::unanswered`].
-    pub fn is_unanswered(&self) -> bool {
+    pub(crate) fn is_unanswered(&self) -> bool {
         self.cost.as_ref().is_some_and(|cost| cost.unanswered)
     }
 
@@ -135,16 +133,16 @@ struct Table {
 }
 
 #[derive(Default)]
-pub(crate) struct EndedRuns {
+pub struct EndedRuns {
     table: Mutex<Table>,
     /// Taken before `table`.
     is_backfilled: Mutex<bool>,
     /// The tokens of the runs that have ended since the start.
-    pub spent: TokenCounters,
+    pub(crate) spent: TokenCounters,
 }
 
 impl EndedRuns {
-    pub fn load(&self, home: &Path) {
+    pub(crate) fn load(&self, home: &Path) {
         let (log, lines) = LineLog::open::<Line>(home.join(HOOKS_DIR).join(FILE));
         let mut table = Table { log: Some(log), ..Table::default() };
         for line in lines {
@@ -238,7 +236,7 @@ impl EndedRuns {
     }
 
     /// The time of the newest run that has no row any more, or 0.
-    pub fn folded_through_ms(&self) -> u64 {
+    pub(crate) fn folded_through_ms(&self) -> u64 {
         self.table.lock().folded_through_ms
     }
 

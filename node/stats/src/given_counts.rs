@@ -1,10 +1,10 @@
-//! What the [index of ended runs](super::ended_runs) keeps of a run's precedents: numbers, and no text.
+//! What the [index of ended runs](crate::ended_runs) keeps of a run's precedents: numbers, and no text.
 
 use serde::{Deserialize, Serialize};
 
 /// One answer of a precedent.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) struct GivenCount {
+pub struct GivenCount {
     /// The hash of its field and its value.
     pub label: u64,
     pub count: usize,

@@ -2,18 +2,15 @@
 
 use std::path::{Path, PathBuf};
 
+use folklore_config::private_files::{self as files, FileError};
+use folklore_store::integrity::{
+    self,
+    notes::{self, Note},
+};
 use serde::{Serialize, de::DeserializeOwned};
 
-use crate::{
-    config::private_files::{self as files, FileError},
-    integrity::{
-        self,
-        notes::{self, Note},
-    },
-};
-
-pub(crate) struct LineLog {
-    pub path: PathBuf,
+pub struct LineLog {
+    pub(crate) path: PathBuf,
     /// The number of complete lines.
     pub lines: usize,
     /// Their length. It is 0 if the file is missing, or if a write has failed.

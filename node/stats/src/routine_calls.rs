@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 /// How one call of a routine counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum CallOutcome {
+pub enum CallOutcome {
     Returned,
     /// It has met a format that it does not know, however it went on.
     Warned,
@@ -26,7 +26,7 @@ impl CallOutcome {
 }
 
 #[derive(Default)]
-pub(crate) struct RoutineCalls {
+pub struct RoutineCalls {
     returned: AtomicU64,
     warned: AtomicU64,
     failed: AtomicU64,
@@ -47,7 +47,7 @@ impl RoutineCalls {
     }
 
     /// Each outcome's label and count.
-    pub fn read(&self) -> [(&'static str, u64); 5] {
+    pub(crate) fn read(&self) -> [(&'static str, u64); 5] {
         let counters = [
             ("returned", &self.returned),
             ("warned", &self.warned),

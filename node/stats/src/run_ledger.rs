@@ -4,7 +4,7 @@
 //! the rows. Old rows are folded into a base, after which their runs can no longer be relabelled. Each routine that a run
 //! has called has a further row, whose outcome is that of the last call, unless a call has warned.
 
-pub(super) mod encoding;
+pub(crate) mod encoding;
 mod given;
 mod recovery;
 mod reporters;
@@ -14,10 +14,12 @@ mod tests;
 
 use std::{collections::BTreeMap, path::Path};
 
+use folklore_config::private_files::{self as files, FileError, HOOKS_DIR};
 use folklore_protocol::{
     BankId, LessonId, Outcome, RunDigest,
     results::{Arm, LessonResults},
 };
+use folklore_scope::environment;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
@@ -27,21 +29,17 @@ use self::{
     table::{Line, Table},
 };
 use super::line_log::LineLog;
-use crate::{
-    config::private_files::{self as files, FileError, HOOKS_DIR},
-    environment,
-};
 
 const FILE: &str = "results.jsonl";
 /// The file is rewritten with the latest half of this many rows once as many lines were appended.
 const MAX_APPENDED_LINES: usize = 20_000;
 
 /// A lesson in a bank.
-pub(crate) type BankLesson = (BankId, LessonId);
+pub type BankLesson = (BankId, LessonId);
 
 /// Names a run or a conversation in the ledger.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct RunKey {
+pub struct RunKey {
     /// A hash that stays the same when the run is resumed, also on another node.
     pub id: String,
     /// A hash of the bank, the agent's name and the project.
@@ -167,7 +165,7 @@ impl Row {
 
 /// What a run's end or new label has changed in one bank.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Counted {
+pub struct Counted {
     pub bank: BankId,
     pub lessons: Vec<LessonId>,
     pub is_graded: bool,
@@ -175,7 +173,7 @@ pub(crate) struct Counted {
     pub runs: RunCounts,
 }
 
-pub(crate) struct RunLedger(Mutex<State>);
+pub struct RunLedger(Mutex<State>);
 
 struct State {
     table: Table,
@@ -327,7 +325,7 @@ impl RunLedger {
     }
 
     /// Notes under which key the finished run of a conversation is stored.
-    pub fn link(&self, run: &RunKey, digest: RunDigest) -> Result<(), FileError> {
+    pub(crate) fn link(&self, run: &RunKey, digest: RunDigest) -> Result<(), FileError> {
         let mut state = self.0.lock();
         let Some(row) = state.table.row(&run.id).cloned() else { return Ok(()) };
         state.put(Row { digest: Some(digest), ..row }, Vec::new()).map(drop)

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use folklore_formats::usage::{TokenUsage, UsageByModel};
 use parking_lot::Mutex;
 
 use super::billing::{BilledModel, KindCounts, by_kind, by_model};
-use crate::api::{TokenUsage, UsageByModel};
 
 /// Further models are counted together, which bounds the labels.
 const MAX_MODELS: usize = 64;

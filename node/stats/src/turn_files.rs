@@ -9,16 +9,13 @@ use std::{
     sync::OnceLock,
 };
 
+use folklore_config::private_files::{self as files, FileError, HOOKS_DIR};
 use folklore_protocol::RunDigest;
-use folklore_store::run::digest_hex;
+use folklore_store::{integrity, run::digest_hex};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::{cost::Measured, run_ledger::RunKey};
-use crate::{
-    config::private_files::{self as files, FileError, HOOKS_DIR},
-    integrity,
-};
 
 const DIR: &str = "turns";
 /// A file is halved whenever it grows past a multiple of this size.
@@ -34,13 +31,13 @@ struct Line<T> {
 }
 
 #[derive(Default)]
-pub(crate) struct TurnFiles {
+pub struct TurnFiles {
     dir: OnceLock<PathBuf>,
     writing: Mutex<()>,
 }
 
 impl TurnFiles {
-    pub fn open(&self, home: &Path) {
+    pub(crate) fn open(&self, home: &Path) {
         self.dir.get_or_init(|| home.join(HOOKS_DIR).join(DIR));
     }
 

@@ -2,8 +2,8 @@
 
 use std::{sync::Arc, time::Instant};
 
+use folklore_api::Ticket;
 use folklore_net::{DialTarget, Network, NetworkConfig, NetworkEvent};
-use folklore_node::api::ticket::Ticket;
 use folklore_protocol::{
     AuthorId, BankId, Capabilities, Claim, Effect, Event, Evidence, Keypair, Lesson, Node, QueryEffect, QueryEvent,
     QueryMessage, Record, Roster, SearchHits, TermStatistics, Time, UnverifiedRecord, Verdict, config::Config,

@@ -5,11 +5,9 @@ use crate::common;
 use std::{fs, path::Path};
 
 use common::Running;
+use folklore_config::{Home, UpOptions};
+use folklore_embedding::EmbedderOptions;
 use folklore_models::Provider;
-use folklore_node::{
-    config::{home::Home, settings::UpOptions},
-    embedding::EmbedderOptions,
-};
 use serde_json::{Value, json};
 
 async fn check(running: &Running, name: &str) -> Value {

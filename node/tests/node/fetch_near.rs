@@ -5,8 +5,8 @@ use crate::common;
 use std::{path::Path, time::Instant};
 
 use common::{PATIENCE, Running, until};
+use folklore_config::{Home, UpOptions};
 use folklore_net::{DialTarget, Network, NetworkConfig, NetworkEvent};
-use folklore_node::config::{home::Home, settings::UpOptions};
 use folklore_protocol::{
     AuthorId, BankId, Effect, Event, Keypair, LessonId, Node, Record, RecordId, Time, config::Config, message::Message,
 };

@@ -3,7 +3,7 @@
 use crate::common;
 
 use common::Running;
-use folklore_node::config::settings::UpOptions;
+use folklore_config::UpOptions;
 use serde_json::{Value, json};
 
 const QUERY: &str = "start the vermilion escalator";

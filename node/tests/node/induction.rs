@@ -11,12 +11,10 @@ use std::{
 
 use common::Running;
 use fake_model::{Act, Fake, good_answer};
+use folklore_api::Ask;
+use folklore_config::{Home, InductionOptions, UpOptions};
+use folklore_model_jobs::InductionPlan;
 use folklore_models::chat::ChatProvider;
-use folklore_node::{
-    api::Ask,
-    config::{home::Home, induction::InductionOptions, settings::UpOptions},
-    learning::worker::InductionPlan,
-};
 use folklore_protocol::{Access, BankId, Claim, Keypair, Policy, Record, canonical};
 use folklore_store::storage::{
     bank::{BankInfo, Batch, Incoming, OpenOptions, Store},

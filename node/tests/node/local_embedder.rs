@@ -3,7 +3,7 @@
 #[cfg(not(feature = "local-embedder"))]
 #[test]
 fn a_build_without_the_feature_says_how_to_get_it() {
-    let error = folklore_node::embedding::local::open(None, false).map(drop).unwrap_err();
+    let error = folklore_embedding::local::open(None, false).map(drop).unwrap_err();
     assert!(error.contains("--features local-embedder"), "{error}");
 }
 
@@ -11,7 +11,7 @@ fn a_build_without_the_feature_says_how_to_get_it() {
 mod built {
     use std::{env, fs, path::PathBuf};
 
-    use folklore_node::embedding::local;
+    use folklore_embedding::local;
     use folklore_tests::{Node, PATIENCE, command::finish, until};
     use serde_json::{Value, json};
 

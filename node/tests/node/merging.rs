@@ -9,7 +9,7 @@ use std::{
 };
 
 use common::Running;
-use folklore_node::config::{home::Home, settings::UpOptions};
+use folklore_config::{Home, UpOptions};
 use folklore_protocol::{Claim, Evidence, Keypair, Lesson, LessonDraft, LessonKind, Record};
 use folklore_store::{
     sameness::Gist,

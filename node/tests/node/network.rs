@@ -5,8 +5,8 @@ use crate::common;
 use std::{collections::BTreeMap, ops::Deref, path::Path};
 
 use common::{Running, until};
+use folklore_config::UpOptions;
 use folklore_net::RelayLimits;
-use folklore_node::config::settings::UpOptions;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 

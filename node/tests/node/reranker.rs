@@ -10,7 +10,7 @@ use axum::{
     body::{Body, Bytes},
     http::{Response, StatusCode},
 };
-use folklore_node::config::home::Home;
+use folklore_config::Home;
 use folklore_tests::{
     Node, PATIENCE,
     command::{SPEEDUP, finish, folklore},

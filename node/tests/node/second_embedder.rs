@@ -14,8 +14,9 @@ use std::{
 
 use axum::{Router, body::Bytes, extract::State, http::StatusCode, response::IntoResponse};
 use common::Running;
+use folklore_config::UpOptions;
+use folklore_embedding::EmbedderOptions;
 use folklore_models::Provider;
-use folklore_node::{config::settings::UpOptions, embedding::EmbedderOptions};
 use folklore_store::search::embed::{BuiltinEmbedder, Embedder};
 use serde_json::{Value, json};
 

@@ -5,7 +5,7 @@ use crate::common;
 use std::path::{Path, PathBuf};
 
 use common::Running;
-use folklore_node::config::{home::Home, settings::UpOptions};
+use folklore_config::{Home, UpOptions};
 use folklore_protocol::{
     Claim, Evidence, Keypair, Lesson, LessonDraft, LessonKind, Outcome, Record,
     run_log::{RunAbout, RunHead, RunKey},

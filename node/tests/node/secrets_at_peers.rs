@@ -10,8 +10,9 @@ use std::{
 };
 
 use common::{Running, until};
+use folklore_api::Ticket;
+use folklore_config::UpOptions;
 use folklore_net::{DialTarget, Network, NetworkConfig, NetworkEvent, NetworkHandle};
-use folklore_node::{api::ticket::Ticket, config::settings::UpOptions};
 use folklore_protocol::{
     Admission, AuthorId, BankId, Effect, Event, Keypair, Node, Time, config::Config, message::Message,
 };

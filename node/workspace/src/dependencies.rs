@@ -6,7 +6,7 @@ mod cargo;
 mod files;
 mod import_names;
 mod imports;
-mod involvement;
+pub(crate) mod involvement;
 mod locks;
 mod manifest;
 mod npm;
@@ -26,15 +26,14 @@ use std::{
     sync::Arc,
 };
 
+use folklore_scope::{Ecosystem, PackageVersions};
 use serde::Serialize;
 
-pub(crate) use self::involvement::source_paths;
 use self::{
     reader::Reader,
     resolver::{Candidate, Resolver},
     step::Step,
 };
-use crate::packages::{Ecosystem, PackageVersions};
 
 fn reader(ecosystem: Ecosystem) -> &'static dyn Reader {
     match ecosystem {
@@ -45,7 +44,7 @@ fn reader(ecosystem: Ecosystem) -> &'static dyn Reader {
 }
 
 /// The packages that are in use at some places of a project.
-pub(crate) struct Dependencies {
+pub struct Dependencies {
     root: PathBuf,
     places: Vec<PathBuf>,
     step: Arc<Step>,
@@ -58,7 +57,7 @@ pub(crate) struct Dependencies {
 
 /// A version that the code in a folder may run with.
 #[derive(PartialEq, Eq, PartialOrd, Ord, Serialize)]
-pub(crate) struct VersionInUse {
+pub struct VersionInUse {
     /// From the project's root.
     pub folder: String,
     /// A range, if only the manifest has the package.
@@ -225,7 +224,7 @@ fn projects_below(reader: &dyn Reader, top: &Path) -> Vec<PathBuf> {
 
 /// What the metadata of a project's dependencies says. Packages are named as in `pypi:httpx`.
 #[derive(Default)]
-pub(crate) struct NamedBanks {
+pub struct NamedBanks {
     /// The packages that name each URL. These are strangers' texts.
     pub by_url: BTreeMap<String, BTreeSet<String>>,
     pub installed: BTreeSet<String>,

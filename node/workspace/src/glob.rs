@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use super::wildcards::{expand_braces, matches_name};
+use folklore_scope::{expand_braces, matches_name};
 
 /// The files that one word stands for. A long list would crowd out those of the call's other words.
 const MAX_MATCHES: usize = 8;
@@ -16,7 +16,7 @@ const MAX_ENTRIES: usize = 1_024;
 
 /// Whether the shell would expand `word`, which has lost its quotes, in `script`. A quoted word or an option's value,
 /// as in `find -name '*.py'`, is a pattern for a search.
-pub(super) fn is_expanded(word: &str, script: &str) -> bool {
+pub(crate) fn is_expanded(word: &str, script: &str) -> bool {
     let is_literal = |before: &char| script.contains(&format!("{before}{word}"));
     is_pattern(word) && !['\'', '"', '\\', '='].iter().any(is_literal)
 }
@@ -30,7 +30,7 @@ fn is_pattern(word: &str) -> bool {
 
 /// Expands the words of one call, and counts what that has cost.
 #[derive(Default)]
-pub(super) struct Expander {
+pub(crate) struct Expander {
     listings: usize,
     entries: usize,
 }

@@ -3,7 +3,7 @@
 use serde_json::{Map, Value};
 
 /// The tool's name and its arguments. `None` for any other action, such as a shell command.
-pub(crate) fn parse(action: &str) -> Option<(&str, Map<String, Value>)> {
+pub fn parse(action: &str) -> Option<(&str, Map<String, Value>)> {
     let (name, arguments) = action.split_once(' ')?;
     Some((name, serde_json::from_str(arguments).ok()?))
 }

@@ -7,7 +7,6 @@ use std::{
 
 use folklore_os::dirs::canonicalize;
 
-pub(crate) use super::project::shell::MAX_PATH_BYTES;
 use super::{
     glob::{self, Expander},
     project::{
@@ -17,12 +16,12 @@ use super::{
 };
 
 /// The files of one call that count.
-pub(crate) const MAX_FILES: usize = 16;
+pub const MAX_FILES: usize = 16;
 /// The checkouts of one call that count, apart from that of its working directory.
-pub(crate) const MAX_CHECKOUTS: usize = 4;
+pub const MAX_CHECKOUTS: usize = 4;
 
 /// The files and working directories of one call.
-pub(crate) struct Touched(Vec<PathBuf>);
+pub struct Touched(Vec<PathBuf>);
 
 impl Touched {
     /// `action` runs in `folder`, which is among them.
@@ -89,7 +88,7 @@ fn file_before_colon(path: &Path) -> Option<PathBuf> {
 
 /// What look like the files of `action`, for an agent whose checkout is out of reach. Any folder of an absolute path
 /// may be the project's root, so each of its ends is listed.
-pub(crate) fn by_spelling(action: &str) -> Vec<String> {
+pub fn by_spelling(action: &str) -> Vec<String> {
     let is_path = |it: &Mention| {
         it.role != Role::Word || (it.name.extension().is_some() && !it.name.to_string_lossy().contains("://"))
     };
@@ -106,7 +105,7 @@ pub(crate) fn by_spelling(action: &str) -> Vec<String> {
 }
 
 /// A path as the project spells it, or `None` if it is outside. It need not exist.
-pub(crate) fn from_root(project: &Project, path: &Path) -> Option<String> {
+pub fn from_root(project: &Project, path: &Path) -> Option<String> {
     relative_to(&project.root, &resolve(path)?)
 }
 
@@ -133,7 +132,7 @@ fn relative_to(root: &Path, path: &Path) -> Option<String> {
 
 /// A pattern that an author has given in `folder`, from the root of `project`. One that is absolute, or that begins
 /// with something that only `folder` has, is converted.
-pub(crate) fn pattern_from_root(project: &Project, folder: &Path, pattern: &str) -> String {
+pub fn pattern_from_root(project: &Project, folder: &Path, pattern: &str) -> String {
     let path = native(pattern);
     let Some(first) = path.iter().next() else { return pattern.to_owned() };
     let is_local = folder.join(first).exists() && !project.root.join(first).exists();

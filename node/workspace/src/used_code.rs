@@ -25,7 +25,7 @@ const PROSE_EXTENSIONS: &str = "md markdown mdx rst adoc txt diff patch";
 const PROSE_NAMES: &str = "changelog changes history news readme";
 
 #[derive(Default)]
-pub(crate) struct UsedCode {
+pub struct UsedCode {
     pub written: Vec<Written>,
     /// The commands and inline scripts that run.
     pub commands: String,
@@ -34,9 +34,9 @@ pub(crate) struct UsedCode {
 }
 
 /// The new text of one file.
-pub(crate) struct Written {
-    pub path: String,
-    pub text: String,
+pub struct Written {
+    pub(crate) path: String,
+    pub(crate) text: String,
 }
 
 impl UsedCode {
@@ -151,11 +151,11 @@ impl UsedCode {
     }
 }
 
-pub(super) fn is_among(word: &str, list: &str) -> bool {
+pub(crate) fn is_among(word: &str, list: &str) -> bool {
     list.split(' ').any(|listed| listed.eq_ignore_ascii_case(word))
 }
 
-pub(super) fn is_prose(path: &Path) -> bool {
+pub(crate) fn is_prose(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     match name.rsplit_once('.') {
         Some((stem, extension)) => is_among(extension, PROSE_EXTENSIONS) && !stem.contains("requirements"),

@@ -17,18 +17,14 @@ use super::{
     modes::is_valid_edit,
     reflection::{Answered, Checked, LessonShape, Note, Operation, Reflection},
 };
-use folklore_models::chat::{Prompt, Schemas};
-
-use crate::{
-    api::TimeMs,
-    banks::blocking::BlockingPool,
-    learning::{
-        ingest::RedactionLoss,
-        render::PromptBudget,
-        worker::{self, ModelCalls, ModelError, ModelQuestion},
-    },
-    privacy::sanitize::WordJudgement,
+use folklore_api::TimeMs;
+use folklore_banks::BlockingPool;
+use folklore_ingest::RedactionLoss;
+use folklore_model_jobs::{
+    ModelCalls, ModelError, ModelQuestion, PromptBudget, clear_terms, damage_or_none, objections,
 };
+use folklore_models::chat::{Prompt, Schemas};
+use folklore_privacy::WordJudgement;
 
 struct ReflectionQuestion<'a> {
     whole: &'a Reflection,
@@ -48,7 +44,7 @@ struct ReflectionQuestion<'a> {
 }
 
 /// Gets the operations that the model wants, as far as its runs support them.
-pub(super) async fn ask(
+pub(crate) async fn ask(
     reflection: &Reflection,
     calls: &ModelCalls<'_>,
     committer: &Arc<Committer>,
@@ -66,7 +62,7 @@ pub(super) async fn ask(
         committer,
         pool,
     };
-    let mut checked = worker::ask(calls, &mut question).await?;
+    let mut checked = folklore_model_jobs::ask(calls, &mut question).await?;
     if question.shown.form().lesson_shape == LessonShape::List {
         question.ask_about_lines(&mut checked).await;
     }
@@ -153,9 +149,9 @@ impl ModelQuestion for ReflectionQuestion<'_> {
             return None;
         }
         let texts = Vec::from_iter(damages.into_iter().map(|damage| damage.text));
-        let mut objection = worker::objections(&checked.problems, &texts);
+        let mut objection = objections(&checked.problems, &texts);
         if self.shown.input.job.judges_words && !words.is_empty() {
-            objection += &worker::clear_terms(&Vec::from_iter(&words));
+            objection += &clear_terms(&Vec::from_iter(&words));
         }
         self.asked_words.extend(words);
         Some(objection)
@@ -187,7 +183,8 @@ impl ReflectionQuestion<'_> {
         while words.is_some() || batches.len() > 0 {
             let batch = batches.next();
             let steps = batch.map(|nominees| OrderedSteps { input, nominees });
-            let answers = worker::ask(self.calls, &mut ShortQuestions { words: words.take(), steps }).await;
+            let answers =
+                folklore_model_jobs::ask(self.calls, &mut ShortQuestions { words: words.take(), steps }).await;
             match &answers {
                 Ok(answers) => checked.add_judgement(&WordJudgement::new(&[""; 0], &answers.cleared_words)),
                 Err(error) => tracing::warn!(%error, "cannot ask about doubtful lines, so they wait for review"),
@@ -249,7 +246,7 @@ impl ReflectionQuestion<'_> {
         let find = move |committer: &Committer| {
             operations.iter().filter_map(|it| committer.damage(&input, it).transpose()).collect()
         };
-        worker::damage_or_none(self.pool.run(self.committer, find).await)
+        damage_or_none(self.pool.run(self.committer, find).await)
     }
 
     /// Tells the worker how many runs the model's context window has cost.

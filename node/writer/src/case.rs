@@ -1,30 +1,21 @@
 //! What every route makes of a run and its grade.
 
+use folklore_api::Grade;
+use folklore_banks::archive::run_in_bank;
 use folklore_formats::session_id;
+use folklore_ingest::Ingest;
+use folklore_model_jobs::Transcript;
+use folklore_privacy::{
+    BankUse, GATEWAY_AGENT, RunPolicy, Strictness, find as find_markers, mask_message, mask_step, placeholder, redacted,
+};
 use folklore_protocol::{BankId, Outcome, RunDigest};
+use folklore_recall::kind_of_work::work_tags;
+use folklore_run_log::{CaseGrade, CaseSource, Correction, CorrectionText, Inquiry, RunSetup, StepsLocation};
 use folklore_store::run::{Run, clean, digest_hex};
 use serde::{Deserialize, Serialize};
 
-use super::{input::JobInput, short_hash};
-use crate::{
-    api::Grade,
-    banks::archive::run_in_bank,
-    learning::{
-        ingest::Ingest,
-        live_run::RunSetup,
-        render::Transcript,
-        run_log::{
-            case::StepsLocation,
-            grade::{CaseGrade, Correction, CorrectionText},
-            source::{CaseSource, Inquiry},
-        },
-    },
-    privacy::{
-        run_policy::{BankUse, RunPolicy},
-        sanitize::{GATEWAY_AGENT, Strictness, find_markers, mask_message, mask_step, placeholder, redacted},
-    },
-    recall::kind_of_work::work_tags,
-};
+use super::input::JobInput;
+use crate::lesson_writer::short_hash;
 
 /// A run as the writer gets it, whether it came from a gateway, hooks, an SDK or an import.
 ///
@@ -39,7 +30,7 @@ use crate::{
 ///
 /// It may have no grade, as a user's conversation has none.
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct CapturedRun {
+pub struct CapturedRun {
     /// Stays the same while steps are added, and differs for any other sequence of steps.
     pub identity: String,
     /// The key that its caller gave its task.
@@ -54,7 +45,7 @@ pub(crate) struct CapturedRun {
 }
 
 /// The conversation that an imported run belongs to. `digest` is the run's, in hex.
-pub(crate) fn imported_conversation(run: &Run, digest: &str) -> String {
+pub fn imported_conversation(run: &Run, digest: &str) -> String {
     format!("import:{}", session_id(run).unwrap_or(digest))
 }
 
@@ -114,7 +105,7 @@ impl CapturedRun {
     }
 
     /// Stands in for the run of a job that is about some lessons. It has the project and the agent of `like`.
-    pub(super) fn of_inquiry(like: &CaseSource, inquiry: Inquiry, now_ms: u64) -> Self {
+    pub(crate) fn of_inquiry(like: &CaseSource, inquiry: Inquiry, now_ms: u64) -> Self {
         let identity = format!("inquiry at {now_ms} about {} {:?}", like.agent, like.work);
         let policy = RunPolicy::of_conversation(like.projects.clone(), false, true);
         let source = CaseSource {
@@ -165,7 +156,7 @@ impl CapturedRun {
     }
 
     /// A hash that the attempts at one task share.
-    pub(super) fn task_hash(&self) -> String {
+    pub(crate) fn task_hash(&self) -> String {
         let JobInput { source, transcript, .. } = &self.input;
         // A first prompt may be just a greeting, which many tasks share.
         let task = self.task_key.clone().unwrap_or_else(|| transcript.opening_prompts().join("\0"));
@@ -178,7 +169,7 @@ impl CapturedRun {
 }
 
 /// Replaces the private values that only their context gives away, as hooks do.
-pub(super) fn mask(transcript: &mut Transcript, strictness: Strictness) {
+pub(crate) fn mask(transcript: &mut Transcript, strictness: Strictness) {
     mask_message(&mut transcript.task, strictness);
     for step in &mut transcript.steps {
         mask_message(&mut step.think, strictness);
@@ -192,11 +183,11 @@ pub(super) fn mask(transcript: &mut Transcript, strictness: Strictness) {
 }
 
 /// Whether masking has replaced a part of a text.
-pub(crate) fn is_masked(text: &str) -> bool {
+pub fn is_masked(text: &str) -> bool {
     placeholder::occurs_in(text) || find_markers(text).next().is_some()
 }
 
-pub(super) fn without_secrets(text: &str, strictness: Strictness) -> String {
+pub(crate) fn without_secrets(text: &str, strictness: Strictness) -> String {
     let mut text = redacted(clean(text).trim());
     mask_message(&mut text, strictness);
     text

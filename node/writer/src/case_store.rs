@@ -2,28 +2,20 @@
 
 use std::sync::Arc;
 
+use folklore_api::ApiResult;
+use folklore_banks::{LoadError, archive};
+use folklore_ingest::{Ingest, SourceId};
+use folklore_model_jobs::Transcript;
+use folklore_run_log::{CaseSource, CaseSteps, Excerpt, KeptCase, RunLog, RunSetup, StepsLocation, StoredCase};
+
 use super::{
     case::{CapturedRun, mask, transcript_of},
     input::JobInput,
-    short_hash,
 };
-use crate::{
-    api::ApiResult,
-    banks::archive::{self, LoadError},
-    learning::{
-        ingest::{Ingest, SourceId},
-        live_run::RunSetup,
-        render::Transcript,
-        run_log::{
-            RunLog,
-            case::{CaseSteps, Excerpt, KeptCase, StepsLocation, StoredCase},
-            source::CaseSource,
-        },
-    },
-};
+use crate::lesson_writer::short_hash;
 
 /// The id of the file in the run log that has a run's case and its corrections.
-pub(super) fn log_id(run: &CapturedRun) -> String {
+pub(crate) fn log_id(run: &CapturedRun) -> String {
     match &run.input.location {
         Some(StepsLocation::Log(_)) => run.input.source.conversation.clone(),
         _ => stored_run_id(run),
@@ -31,18 +23,18 @@ pub(super) fn log_id(run: &CapturedRun) -> String {
 }
 
 /// The id for a run that is no conversation. It starts with the hash of the name under which the run is erased.
-pub(super) fn stored_run_id(run: &CapturedRun) -> String {
+pub(crate) fn stored_run_id(run: &CapturedRun) -> String {
     short_hash(&run.input.source.conversation) + &identity_suffix(run)
 }
 
 /// The part of that id that tells the runs of one name apart.
-pub(super) fn identity_suffix(CapturedRun { identity, input, .. }: &CapturedRun) -> String {
+pub(crate) fn identity_suffix(CapturedRun { identity, input, .. }: &CapturedRun) -> String {
     format!("-{}", short_hash(&format!("{} {identity}", input.source.bank)))
 }
 
 /// Cheap to clone.
 #[derive(Clone)]
-pub(super) struct CaseStore {
+pub(crate) struct CaseStore {
     pub log: Arc<RunLog>,
     pub ingest: Ingest,
 }

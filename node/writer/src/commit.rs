@@ -15,9 +15,18 @@ use std::{
     sync::Arc,
 };
 
-use folklore_protocol::{BankId, LessonId};
+use folklore_api::{ApiResult, ErrorCode, ReportVerdict, SupersedeResponse};
+use folklore_banks::archive::run_in_bank;
+use folklore_ingest::{
+    Ingest, OmissionReason, ProjectLesson, Reflected, Relation, Replaced, SourceId, Teacher, WaitingLesson,
+};
+use folklore_privacy::RunMemo;
+use folklore_protocol::{BankId, LessonId, State as LessonState};
+use folklore_recall::RETIRED;
+use folklore_run_log::CaseSource;
+use folklore_scope::personal;
 
-pub(super) use self::{
+pub(crate) use self::{
     effects::{Applied, EffectLog},
     routines::RoutineFault,
 };
@@ -31,22 +40,12 @@ use super::{
     reflection::{Answered, Note, Operation},
     support,
 };
-use crate::{
-    api::{ApiResult, ErrorCode, LessonState, ReportVerdict, SupersedeResponse},
-    banks::archive::run_in_bank,
-    learning::{
-        ingest::{Ingest, OmissionReason, RETIRED, Reflected, Relation, SourceId, WaitingLesson},
-        run_log::source::CaseSource,
-        teaching::{ProjectLesson, Replaced, Teacher},
-    },
-    privacy::{personal, sanitize::RunMemo},
-};
 
 /// The lessons that a new one may turn out to repeat.
 const MAX_COMPARED: usize = 24;
 
 /// How a mode's lessons are stored. The defaults suit a lesson that comes from one run and is replaced whole.
-pub(super) trait Commits: Sync {
+pub(crate) trait Commits: Sync {
     /// Those of the `replaced` lessons that a new one is the next version of. It inherits their origin and their task,
     /// and waits for a person rather than lose a word.
     fn earlier_versions<'a>(&self, _replaced: &'a [LessonId]) -> &'a [LessonId] {
@@ -103,26 +102,26 @@ pub(super) trait Commits: Sync {
 }
 
 #[derive(Default)]
-pub(super) struct Background<'a> {
+pub(crate) struct Background<'a> {
     pub system_prompt: Option<&'a str>,
     /// The graders' reasons.
     pub reasons: Vec<&'a str>,
 }
 
 #[derive(Clone)]
-pub(super) struct Committer {
-    pub(super) mode: &'static dyn Commits,
-    pub(super) ingest: Ingest,
-    pub(super) teacher: Teacher,
-    pub(super) queue: Arc<Queue>,
-    pub(super) known: Arc<KnownLessons>,
-    pub(super) memo: RunMemo,
-    pub(super) effects: EffectLog,
+pub(crate) struct Committer {
+    pub(crate) mode: &'static dyn Commits,
+    pub(crate) ingest: Ingest,
+    pub(crate) teacher: Teacher,
+    pub(crate) queue: Arc<Queue>,
+    pub(crate) known: Arc<KnownLessons>,
+    pub(crate) memo: RunMemo,
+    pub(crate) effects: EffectLog,
 }
 
 impl Committer {
     /// All changes of rules make one revision.
-    pub(super) fn apply<'a>(&self, answer: &'a Answered, followed: &Followed) -> ApiResult<Applied<'a>> {
+    pub(crate) fn apply<'a>(&self, answer: &'a Answered, followed: &Followed) -> ApiResult<Applied<'a>> {
         self.teacher.in_one_revision(|teacher| {
             let ingest = teacher.ingest();
             let written = Self { ingest: ingest.clone(), teacher: teacher.clone(), ..self.clone() }.apply_each(answer);
@@ -131,7 +130,7 @@ impl Committer {
         })
     }
 
-    pub(super) fn followed(&self, input: &JobInput) -> Followed {
+    pub(crate) fn followed(&self, input: &JobInput) -> Followed {
         Followed::of(&self.ingest, input.source.bank, self.ids_of_runs(input).into_iter().flat_map(|(_, ids)| ids))
     }
 
@@ -189,7 +188,7 @@ impl Committer {
         Ok(applied)
     }
 
-    pub(super) fn leave_out(&self, source: &CaseSource, reason: OmissionReason, text: &str) -> ApiResult<()> {
+    pub(crate) fn leave_out(&self, source: &CaseSource, reason: OmissionReason, text: &str) -> ApiResult<()> {
         Ok(self.ingest.left_out().record(&source.bank, source.id(), reason, text)?)
     }
 
@@ -322,7 +321,7 @@ impl Committer {
     }
 
     /// Each run with its ids. A conversation has also those of its finished runs, which outlast it.
-    pub(super) fn ids_of_runs(&self, input: &JobInput) -> Vec<(ShownRun, Vec<SourceId>)> {
+    pub(crate) fn ids_of_runs(&self, input: &JobInput) -> Vec<(ShownRun, Vec<SourceId>)> {
         let ended = self.ingest.usage().ended.newest_first();
         let stored = BTreeMap::from_iter(ended.iter().rev().filter_map(|it| Some((it.id.as_str(), it.digest?))));
         let with_ids = |run: ShownRun| {
@@ -338,7 +337,7 @@ impl Committer {
         input.runs().into_iter().map(with_ids).collect()
     }
 
-    pub(super) fn record(&self, source: &CaseSource, entries: Vec<(ledger::Key, u64)>) -> ApiResult<()> {
+    pub(crate) fn record(&self, source: &CaseSource, entries: Vec<(ledger::Key, u64)>) -> ApiResult<()> {
         let _updating = self.queue.updating.lock();
         let mut ledger = Ledger::new(self.ingest.store());
         entries.iter().for_each(|(key, value)| ledger.set(key, *value));

@@ -2,16 +2,15 @@
 
 use std::{collections::BTreeSet, path::PathBuf};
 
+use folklore_api::ApiResult;
+use folklore_ingest::{Reflected, SourceId};
+use folklore_precedents::{CaseId, CaseOrigin};
 use folklore_protocol::{BankId, RunDigest};
+use folklore_stats::EndedKind;
 use folklore_store::run::Run;
 
-use super::{LessonWriter, case::CapturedRun, complaints::Batch, evidence::EvidenceEntry, short_hash};
-use crate::{
-    api::ApiResult,
-    learning::ingest::{Reflected, SourceId},
-    precedents::{CaseId, CaseOrigin},
-    stats::ended_runs::EndedKind,
-};
+use super::{LessonWriter, case::CapturedRun, complaints::Batch, evidence::EvidenceEntry};
+use crate::lesson_writer::short_hash;
 
 impl LessonWriter {
     /// Drops the jobs of an import, and lets a later import reflect on its runs again. Returns the number of jobs.

@@ -6,10 +6,10 @@
 //! With `induction.window = 1`, only scored attempts are kept.
 
 mod agent;
-mod case_log;
+pub mod case_log;
 mod entry;
 mod habit;
-mod imported;
+pub(crate) mod imported;
 mod removed;
 mod retries;
 mod surplus;
@@ -25,10 +25,15 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_api::ApiResult;
+use folklore_config::private_files as files;
+use folklore_ingest::{Ingest, SourceId};
+use folklore_model_jobs::Induction;
 use folklore_protocol::Outcome;
+use folklore_run_log::{CaseSource, KeptCase, is_conversation};
 
 use self::{agent::Agent, imported::Imported};
-pub(super) use self::{
+pub(crate) use self::{
     case_log::CaseLine,
     entry::{EvidenceEntry, State, summary_of},
     habit::{Habit, RunCounts},
@@ -37,7 +42,6 @@ pub(super) use self::{
     system_prompts::{FixedText, shortened_prompt},
     window::{MAX_COMPARED, MAX_READ_BYTES, by_relevance, read_window, take_attempts},
 };
-pub(crate) use self::{case_log::DIR as CASES_DIR, imported::MAX_IMPORTED_CASES};
 use super::{
     case::CapturedRun,
     case_store::{CaseStore, log_id},
@@ -46,27 +50,18 @@ use super::{
     ledger::{self, Ledger},
     queue::{Queue, Reference},
 };
-use crate::{
-    api::ApiResult,
-    config::private_files as files,
-    learning::{
-        ingest::{Ingest, SourceId},
-        run_log::{case::KeptCase, is_conversation, source::CaseSource},
-        worker::Induction,
-    },
-};
 
 /// The settled live failures that are kept of one agent, and as many passes.
-pub(super) const MAX_RUNS_OF_AGENT: usize = 500;
+pub(crate) const MAX_RUNS_OF_AGENT: usize = 500;
 const MAX_RUNS: usize = 4_096;
 const MAX_BYTES: u64 = 256 * 1024 * 1024;
-pub(super) const DAY_MS: u64 = 24 * 3600 * 1000;
+pub(crate) const DAY_MS: u64 = 24 * 3600 * 1000;
 /// The longest that a mode may hold a run.
-pub(super) const MAX_HOLD_MS: u64 = 3 * DAY_MS;
+pub(crate) const MAX_HOLD_MS: u64 = 3 * DAY_MS;
 
 /// How soon the writer needs a run.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Urgency {
+pub(crate) enum Urgency {
     /// It only serves for comparison.
     Never,
     Paced,
@@ -75,9 +70,9 @@ pub(super) enum Urgency {
 
 /// How long a run waits for others to share its call, given its agent's earlier runs. Zero means now,
 /// and `None` that no call needs it.
-pub(super) type Hold<'a> = &'a dyn Fn(&EvidenceEntry, &[EvidenceEntry]) -> Option<u64>;
+pub(crate) type Hold<'a> = &'a dyn Fn(&EvidenceEntry, &[EvidenceEntry]) -> Option<u64>;
 
-pub(super) struct Evidence {
+pub(crate) struct Evidence {
     cases: Arc<CaseStore>,
     pub ingest: Ingest,
     queue: Arc<Queue>,

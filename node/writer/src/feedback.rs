@@ -1,6 +1,10 @@
 //! Reads the feedback on a run, and adds a complaint to it.
 
+use folklore_api::{ApiResult, Feedback, TimeMs};
+use folklore_ingest::SourceId;
+use folklore_model_jobs::{InductionPlan, JobPlan};
 use folklore_protocol::{BankId, Outcome};
+use folklore_run_log::{CaseGrade, Complaint, RunFeedback, StepsLocation};
 use folklore_store::run::{MAX_REASON_BYTES, Run, elide};
 
 use super::{
@@ -9,23 +13,10 @@ use super::{
     case_store::log_id,
     ledger::{self, Ledger},
 };
-use crate::{
-    api::{ApiResult, Feedback, TimeMs},
-    learning::{
-        ingest::SourceId,
-        job_plan::JobPlan,
-        run_log::{
-            case::StepsLocation,
-            feedback::RunFeedback,
-            grade::{CaseGrade, Complaint},
-        },
-        worker::InductionPlan,
-    },
-};
 
 /// A run whose feedback is asked for.
 #[derive(Clone, Copy)]
-pub(crate) enum FeedbackOn<'a> {
+pub enum FeedbackOn<'a> {
     /// A conversation or an open recorded run, by the id of its file in the run log.
     Logged(&'a str),
     /// A recorded or imported run that has ended.
@@ -57,8 +48,8 @@ impl LessonWriter {
     /// Durably adds complaints to an open or ended run of any route, and has `model` read the run with them.
     /// A repeated complaint changes nothing, and neither does one about a run that has been erased.
     ///
-    /// `run` is the whole case as [`super::Intake::take`] has got it. The caller holds none of the writer's locks.
-    pub fn add_complaints(
+    /// `run` is the whole case as [`crate::intake::Intake::take`] has got it. The caller holds none of the writer's locks.
+    pub(crate) fn add_complaints(
         &self,
         model: &InductionPlan,
         mut run: CapturedRun,
@@ -125,7 +116,7 @@ impl LessonWriter {
 }
 
 /// Makes a run's feedback agree with its outcome. Passes have no entry, nor have the grades of earlier releases.
-pub(crate) fn add_current_grade(feedback: &mut Vec<Feedback>, outcome: Outcome, reason: &str, at: TimeMs) {
+pub fn add_current_grade(feedback: &mut Vec<Feedback>, outcome: Outcome, reason: &str, at: TimeMs) {
     let is_kept = |it: &Feedback| matches!(it, Feedback::Grade { outcome: kept, .. } if *kept == outcome);
     if outcome != Outcome::Unknown && !feedback.iter().any(is_kept) {
         feedback.retain(|it| !matches!(it, Feedback::Grade { .. }));

@@ -3,12 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_ingest::{KeptQuestion, SourceId};
+use folklore_mistakes::KnownMistake;
 use folklore_protocol::LessonId;
-
-use crate::{
-    learning::{questions::KeptQuestion, source_id::SourceId},
-    mistakes::KnownMistake,
-};
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct FeedbackContext {

@@ -2,18 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use folklore_banks::Shards;
+use folklore_ingest::{Ingest, SourceId};
 use folklore_protocol::{BankId, LessonId};
-
-use crate::{
-    banks::shards::Shards,
-    learning::ingest::{Ingest, SourceId},
-};
 
 /// The versions that one new version follows.
 const MAX_FOLLOWED: usize = 32;
 
 /// The undecided versions behind each run of a job, by their shard.
-pub(super) struct Followed {
+pub(crate) struct Followed {
     bank: BankId,
     by_run: BTreeMap<(BankId, SourceId), Vec<LessonId>>,
 }

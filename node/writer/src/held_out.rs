@@ -1,4 +1,4 @@
-//! Chooses the imported cases that are kept from the writer, so that its rules can be [tested](super::rule_test) on them.
+//! Chooses the imported cases that are kept from the writer, so that its rules can be [tested](crate::lesson_writer::rule_test) on them.
 
 use std::cmp::Reverse;
 
@@ -22,14 +22,14 @@ const UNTESTABLE_DIVISOR: usize = 10;
 const MAX_ANSWER_BYTES: usize = 300;
 const MAX_EXAMPLES: usize = 30;
 
-/// The parts of a [`HeldOut`](super::source::HeldOut), as ascending positions among the agent's cases.
-pub(super) struct Choice {
+/// The parts of a [`HeldOut`](crate::lesson_writer::source::HeldOut), as ascending positions among the agent's cases.
+pub(crate) struct Choice {
     pub cases: Vec<usize>,
     pub examples: Vec<usize>,
 }
 
 /// The right answer of a case that a model can decide from its task alone, if it can be compared by value.
-pub(super) fn right_answer(case: &JobInput) -> Option<&str> {
+pub(crate) fn right_answer(case: &JobInput) -> Option<&str> {
     let own_answer = match &case.transcript.steps[..] {
         [] => None,
         [only] if !only.is_call() => only.words(),
@@ -47,7 +47,7 @@ pub(super) fn right_answer(case: &JobInput) -> Option<&str> {
 
 /// `cases` are oldest first, `testable` are the positions of those with a [`right_answer`], and `room` is the bytes of
 /// one call. `None` if the history is too small or cannot be tested.
-pub(super) fn choose(cases: &[Candidate], mut testable: Vec<usize>, room: usize) -> Option<Choice> {
+pub(crate) fn choose(cases: &[Candidate], mut testable: Vec<usize>, room: usize) -> Option<Choice> {
     if cases.len() < MIN_HISTORY || cases.len() - testable.len() > cases.len() / UNTESTABLE_DIVISOR {
         return None;
     }

@@ -2,16 +2,16 @@
 
 use std::{path::Path, sync::Arc};
 
+use folklore_api::ApiResult;
+use folklore_ingest::SourceId;
+use folklore_model_jobs::JobMaterial;
+use folklore_run_log::Inquiry;
 use folklore_store::storage::jobs::JobId;
 
 use super::{LessonWriter, evidence::EvidenceEntry, input::JobInput, reflection::Answered};
-use crate::{
-    api::ApiResult,
-    learning::{ingest::SourceId, run_log::source::Inquiry, worker::JobMaterial},
-};
 
 /// A file with the rows of a table.
-pub(crate) struct RowFile {
+pub struct RowFile {
     pub path: Arc<Path>,
     pub rows: u64,
     pub bytes: u64,
@@ -22,7 +22,7 @@ pub(crate) struct RowFile {
 impl LessonWriter {
     /// What a job about imported cases goes on with: those that the model's context had no room for, or else the test
     /// of the rules, if it is the last job. `None` if there is nothing, or if the job was dropped.
-    pub(super) fn rest_of_history(
+    pub(crate) fn rest_of_history(
         &self,
         job: &JobId,
         subject: &JobMaterial,

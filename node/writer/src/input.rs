@@ -3,36 +3,28 @@
 #[cfg(test)]
 mod tests;
 
+use folklore_banks::archive::run_in_bank;
+use folklore_ingest::SourceId;
+use folklore_model_jobs::Transcript;
 use folklore_protocol::Outcome;
+use folklore_run_log::{CaseGrade, CaseSource, Correction, StepsLocation};
 use serde::{Deserialize, Serialize};
 
 use super::job_context::{JobContext, Kinship, ShownRun};
-use crate::{
-    banks::archive::run_in_bank,
-    learning::{
-        render::Transcript,
-        run_log::{
-            case::StepsLocation,
-            grade::{CaseGrade, Correction},
-            source::CaseSource,
-        },
-        source_id::SourceId,
-    },
-};
 
 /// What one job reflects on. Its texts are as redacted as a conversation on disk.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(from = "StoredInput", into = "StoredInput")]
-pub(crate) struct JobInput {
+pub struct JobInput {
     pub source: CaseSource,
     pub grade: CaseGrade,
     pub transcript: Transcript,
     /// Where its run has the steps of `transcript`. `None` if they are not that run's as they stand.
     pub location: Option<StepsLocation>,
     /// Whether [`Self::shorten_outputs`] was called.
-    pub has_short_outputs: bool,
+    pub(crate) has_short_outputs: bool,
     /// Empty until the job starts.
-    pub job: JobContext,
+    pub(crate) job: JobContext,
 }
 
 impl JobInput {
@@ -41,30 +33,30 @@ impl JobInput {
     }
 
     /// The input for a part of this one's transcript.
-    pub fn for_part(&self, part: Transcript) -> Self {
+    pub(crate) fn for_part(&self, part: Transcript) -> Self {
         let Self { location, has_short_outputs, .. } = self;
         let input = Self::new(self.source.clone(), self.grade.clone(), part);
         Self { location: location.clone(), has_short_outputs: *has_short_outputs, ..input }
     }
 
     /// See [`Transcript::shorten_outputs`].
-    pub fn shorten_outputs(&mut self) {
+    pub(crate) fn shorten_outputs(&mut self) {
         self.transcript.shorten_outputs();
         self.has_short_outputs = true;
     }
 
     /// False for a job that was queued for some lessons. It reads only earlier runs.
-    pub fn has_run(&self) -> bool {
+    pub(crate) fn has_run(&self) -> bool {
         self.source.inquiry.is_none() || !self.transcript.task.is_empty() || !self.transcript.steps.is_empty()
     }
 
     /// Every transcript that the writer reads.
-    pub fn transcripts(&self) -> impl Iterator<Item = &Transcript> {
+    pub(crate) fn transcripts(&self) -> impl Iterator<Item = &Transcript> {
         std::iter::once(&self.transcript).chain(self.job.others.iter().map(|other| &other.transcript))
     }
 
     /// Every run that the writer reads.
-    pub fn runs(&self) -> Vec<ShownRun> {
+    pub(crate) fn runs(&self) -> Vec<ShownRun> {
         let mut own = self.clone();
         let mut runs = std::mem::take(&mut own.job.others);
         if self.has_run() {
@@ -74,7 +66,7 @@ impl JobInput {
     }
 
     /// Its own run, as a prompt has it.
-    pub fn into_shown_run(self) -> ShownRun {
+    pub(crate) fn into_shown_run(self) -> ShownRun {
         let Self { source, grade, transcript, job, .. } = self;
         ShownRun {
             id: source.id(),
@@ -91,7 +83,7 @@ impl JobInput {
     }
 
     /// The ids that support a lesson as one source: the run's own, and those of the attempts that count with it.
-    pub fn ids(&self) -> Vec<SourceId> {
+    pub(crate) fn ids(&self) -> Vec<SourceId> {
         let own = self.source.id();
         let mut ids = vec![own];
         let stored = self.grade.correction.iter().flat_map(|correction| correction.runs.iter().rev());
@@ -101,44 +93,44 @@ impl JobInput {
         ids
     }
 
-    pub fn is_comparison(&self) -> bool {
+    pub(crate) fn is_comparison(&self) -> bool {
         self.job.others.iter().any(ShownRun::is_attempt)
     }
 
     /// The other runs that the writer reads for the first time.
-    pub fn new_runs(&self) -> impl Iterator<Item = &ShownRun> {
+    pub(crate) fn new_runs(&self) -> impl Iterator<Item = &ShownRun> {
         self.job.others.iter().filter(|run| !run.place.is_earlier)
     }
 
     /// The grades of the job's own run and of its other new runs.
-    pub fn grades_of_new_runs(&self) -> impl Iterator<Item = &CaseGrade> {
+    pub(crate) fn grades_of_new_runs(&self) -> impl Iterator<Item = &CaseGrade> {
         std::iter::once(&self.grade).chain(self.new_runs().map(|run| &run.grade))
     }
 
     /// Whether any run that the writer reads as new [has feedback](CaseGrade::has_feedback).
-    pub fn has_feedback(&self) -> bool {
+    pub(crate) fn has_feedback(&self) -> bool {
         self.grades_of_new_runs().any(CaseGrade::has_feedback)
     }
 
     /// The corrections of all runs in the prompt.
-    pub fn corrections(&self) -> impl Iterator<Item = &Correction> {
+    pub(crate) fn corrections(&self) -> impl Iterator<Item = &Correction> {
         self.grade.correction.iter().chain(self.job.others.iter().flat_map(|other| &other.grade.correction))
     }
 
     /// Whether the job is only for a routine run of the sample.
-    pub fn is_sample(&self) -> bool {
+    pub(crate) fn is_sample(&self) -> bool {
         self.source.sampled_kinds.is_some() && self.new_runs().next().is_none()
     }
 
     /// The [grades](CaseGrade::graded_ms) of the kept runs that the writer reads as new, or passes over.
-    pub fn new_grades(&self) -> Vec<u64> {
+    pub(crate) fn new_grades(&self) -> Vec<u64> {
         let new = self.new_runs().map(|other| &other.grade).chain([&self.grade]).map(|grade| grade.graded_ms);
         let passed_over = self.job.passed_over.iter().map(|run| run.graded_ms);
         new.chain(passed_over).filter(|graded_ms| *graded_ms != 0).collect()
     }
 
     /// Whether the model is asked what a grader wanted, with or without the grader's correction.
-    pub fn is_graders_case(&self) -> bool {
+    pub(crate) fn is_graders_case(&self) -> bool {
         self.corrections().next().is_some() || self.source.inquiry.is_some()
     }
 
@@ -148,7 +140,7 @@ impl JobInput {
     }
 
     /// The grader's reason, if the model gets it by itself. A correction has its own.
-    pub fn shown_reason(&self) -> Option<&str> {
+    pub(crate) fn shown_reason(&self) -> Option<&str> {
         let CaseGrade { correction, reason, .. } = &self.grade;
         let is_shown = self.learns_from_grade() && correction.is_none() && !reason.is_empty();
         is_shown.then_some(reason.as_str())

@@ -3,8 +3,8 @@
 mod corrections;
 mod feedback;
 mod grades;
-mod imported_case;
-mod imports;
+pub(crate) mod imported_case;
+pub(crate) mod imports;
 mod inquiries;
 mod mistakes;
 mod precedents;
@@ -12,13 +12,16 @@ mod tracks;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
+use folklore_api::ApiResult;
+use folklore_ingest::{Ingest, Reflected, SourceId};
+use folklore_mistakes::Mistakes;
+use folklore_model_jobs::{InductionPlan, JobPlan, ReflectionKind};
 use folklore_protocol::BankId;
+use folklore_recall::TrialRun;
+use folklore_run_log::CaseSource;
 use parking_lot::Mutex;
 
-pub(crate) use self::{
-    imported_case::ImportedCase,
-    imports::{Added, CaseImport, Reading},
-};
+pub(crate) use self::imported_case::ImportedCase;
 use super::{
     case::{CapturedRun, without_secrets},
     complaints::WaitingReplies,
@@ -33,34 +36,23 @@ use super::{
     sample::Sample,
     support,
 };
-use crate::{
-    api::ApiResult,
-    learning::{
-        ingest::{Ingest, Reflected, SourceId},
-        job_plan::{JobPlan, ReflectionKind},
-        run_log::source::CaseSource,
-        worker::InductionPlan,
-    },
-    mistakes::Mistakes,
-    recall::results::TrialRun,
-};
 
-pub(crate) struct Intake {
-    pub(super) ingest: Ingest,
-    pub(super) mistakes: Mistakes,
-    pub(super) queue: Arc<Queue>,
+pub struct Intake {
+    pub(crate) ingest: Ingest,
+    pub(crate) mistakes: Mistakes,
+    pub(crate) queue: Arc<Queue>,
     /// Taken before [`Queue::updating`].
-    pub(super) evidence: Mutex<Evidence>,
-    pub(super) sample: Sample,
-    pub(super) replies: WaitingReplies,
+    pub(crate) evidence: Mutex<Evidence>,
+    pub(crate) sample: Sample,
+    pub(crate) replies: WaitingReplies,
     pub corrections: KeptCorrections,
     /// The configured model.
-    pub(super) author: Option<InductionPlan>,
+    pub(crate) author: Option<InductionPlan>,
 }
 
 /// What became of a case.
 #[derive(Default)]
-pub(crate) struct Taken {
+pub struct Taken {
     pub jobs: u64,
     /// Tells the sender that the model does not get all of the case's corrections.
     pub warning: Option<String>,
@@ -210,7 +202,7 @@ impl Intake {
     }
 
     /// Without a model, the runs stay held until the daemon starts with one again.
-    pub(super) fn release(&self, evidence: &mut Evidence, is_due: impl Fn(&EvidenceEntry) -> bool) -> ApiResult<()> {
+    pub(crate) fn release(&self, evidence: &mut Evidence, is_due: impl Fn(&EvidenceEntry) -> bool) -> ApiResult<()> {
         let Some(plan) = &self.author else { return Ok(()) };
         evidence.release(is_due, |run, key, reference| {
             let _updating = self.queue.updating.lock();

@@ -1,14 +1,13 @@
 //! Decides from a run's steps whether it is worth a model call.
 
 use folklore_fixes::failure;
+use folklore_model_jobs::{Transcript, has_obstacle};
+use folklore_privacy::RunKind;
 use folklore_protocol::Outcome;
+use folklore_run_log::CaseSource;
 use folklore_store::run::Step;
 
 use super::input::JobInput;
-use crate::{
-    learning::{obstacle::has_obstacle, render::Transcript, run_log::source::CaseSource},
-    privacy::run_policy::RunKind,
-};
 
 /// A conversation with fewer calls is trivial, unless one failed or the user said something of substance.
 const MIN_CALLS: usize = 3;
@@ -25,7 +24,7 @@ pub(crate) fn is_trivial(transcript: &Transcript, is_unattended: bool) -> bool {
 }
 
 /// Whether a planned reflection is worth its call, given the steps that no earlier one has read.
-pub(super) fn is_worth_reflection(source: &CaseSource, unread: &Transcript) -> bool {
+pub(crate) fn is_worth_reflection(source: &CaseSource, unread: &Transcript) -> bool {
     // Behind the gateway, a tool's result may have lost its error flag.
     !is_trivial(unread, source.is_unattended)
         || (RunKind::of_agent(&source.agent) == RunKind::Gateway && unread.may_have_unmarked_failure())
@@ -33,7 +32,7 @@ pub(super) fn is_worth_reflection(source: &CaseSource, unread: &Transcript) -> b
 
 /// What a model can expect to learn from a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Interest {
+pub(crate) enum Interest {
     /// It is not read.
     Trivial,
     /// It is read if it falls into the sample.
@@ -43,7 +42,7 @@ pub(super) enum Interest {
 }
 
 /// Decides about a selective reflection, given the steps that no earlier one has covered.
-pub(super) fn interest(input: &JobInput, unread: &Transcript) -> Interest {
+pub(crate) fn interest(input: &JobInput, unread: &Transcript) -> Interest {
     let source = &input.source;
     if matches!(input.grade.outcome, Outcome::Failure | Outcome::Partial) || has_obstacle(&unread.steps) {
         return Interest::Instructive;

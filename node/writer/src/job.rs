@@ -5,11 +5,19 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_api::{ApiResult, ErrorCode};
+use folklore_banks::BlockingPool;
+use folklore_config::private_files as files;
+use folklore_model_jobs::{Completion, JobMaterial, LoadedJob, ModelCalls, ModelError, PromptBudget, Transcript, Work};
+use folklore_privacy::{Caller, RunMemo, RunPolicy};
 use folklore_protocol::{BankId, LessonId};
+use folklore_run_log::{CaseGrade, CaseSource, Episode, EpisodeState, Inquiry};
+use folklore_stats::AgentKey;
 use folklore_store::{
     catalogue::RemoteHits,
     storage::jobs::{JobId, Settings},
 };
+use folklore_workspace::project;
 use futures::future::BoxFuture;
 
 use super::{
@@ -20,26 +28,6 @@ use super::{
     modes::{self, Mode},
     reflection::{Answered, Reflection},
     support,
-};
-use crate::{
-    api::{ApiResult, ErrorCode},
-    banks::blocking::BlockingPool,
-    config::private_files as files,
-    learning::{
-        episodes::{Episode, EpisodeState},
-        render::{PromptBudget, Transcript},
-        run_log::{
-            grade::CaseGrade,
-            source::{CaseSource, Inquiry},
-        },
-        worker::{Completion, JobMaterial, LoadedJob, ModelCalls, ModelError, Work},
-    },
-    privacy::{
-        run_policy::RunPolicy,
-        sanitize::{Caller, RunMemo},
-    },
-    stats::agents::AgentKey,
-    workspace::project,
 };
 
 struct ReflectionJob {
@@ -129,13 +117,13 @@ impl LoadedJob for ReflectionJob {
 
 impl LessonWriter {
     /// How long a job should still wait, so that a burst of runs shares its call.
-    pub(super) fn delay(&self, subject: &JobMaterial) -> ApiResult<Duration> {
+    pub(crate) fn delay(&self, subject: &JobMaterial) -> ApiResult<Duration> {
         let JobMaterial::Input(id) = subject else { return Ok(Duration::ZERO) };
         let input = self.queue.read(id)?;
         Ok(self.mode_of(&input).runs.delay(&self.intake.evidence.lock(), &input))
     }
 
-    pub(super) fn load(&self, subject: JobMaterial, work: Work, pool: BlockingPool) -> ApiResult<Box<dyn LoadedJob>> {
+    pub(crate) fn load(&self, subject: JobMaterial, work: Work, pool: BlockingPool) -> ApiResult<Box<dyn LoadedJob>> {
         let erasing = self.erasing.read();
         let loaded_at = Instant::now();
         let mut input = match &subject {
@@ -255,7 +243,7 @@ impl LessonWriter {
 
     /// Has `apply` store a job's results, unless the job was dropped, and then removes the job. With a `rest`, the job
     /// goes on with that input instead. `apply` must be safe to repeat.
-    pub(super) fn finish_job(
+    pub(crate) fn finish_job(
         &self,
         job: &JobId,
         subject: &JobMaterial,
@@ -289,7 +277,7 @@ impl LessonWriter {
     }
 
     /// Unmasks the labels in the corrections and in the agent's answers. What a user calls a password stays masked.
-    pub(super) fn with_labels(&self, mut input: JobInput) -> JobInput {
+    pub(crate) fn with_labels(&self, mut input: JobInput) -> JobInput {
         let JobInput { source, grade, transcript, job, .. } = &mut input;
         let others = job.others.iter_mut().map(|run| (&mut run.grade, &mut run.transcript));
         for (grade, transcript) in others.chain([(grade, transcript)]) {

@@ -2,17 +2,17 @@
 
 use std::collections::BTreeSet;
 
+use folklore_ingest::SourceId;
+use folklore_model_jobs::Transcript;
 use folklore_protocol::LessonId;
+use folklore_run_log::CaseGrade;
+use folklore_scope::Host;
 use serde::Deserialize;
 
 use super::feedback_context::FeedbackContext;
-use crate::{
-    learning::{render::Transcript, run_log::grade::CaseGrade, source_id::SourceId},
-    scope::Host,
-};
 
 /// The attempts at one task that are compared.
-pub(super) const MAX_ATTEMPTS: usize = 8;
+pub(crate) const MAX_ATTEMPTS: usize = 8;
 
 /// The state of a running job. It is never written to disk, so a job sees the evidence and the lessons as they are when
 /// it starts.
@@ -77,7 +77,7 @@ pub(crate) struct ShownRun {
     pub import_stamp_ms: Option<u64>,
     #[serde(skip)]
     pub hidden_hosts: Vec<Host>,
-    /// See [`Source::given`](super::CaseSource::given).
+    /// See `Source::given`.
     #[serde(skip)]
     pub given: Vec<LessonId>,
     #[serde(skip)]

@@ -1,15 +1,11 @@
 //! Says what a queued reflection is about.
 
+use folklore_api::JobSubject;
+use folklore_model_jobs::{JobMaterial, Work};
+use folklore_run_log::Inquiry;
 use folklore_store::{run::digest_hex, storage::jobs::Job};
 
 use super::{LessonWriter, complaints::Batch};
-use crate::{
-    api::JobSubject,
-    learning::{
-        run_log::source::Inquiry,
-        worker::{JobMaterial, Work},
-    },
-};
 
 impl LessonWriter {
     /// `None` for a job that has none, or whose input is lost.

@@ -10,32 +10,21 @@ mod shared;
 
 use std::{cmp::Reverse, sync::Arc};
 
+use folklore_api::{ApiResult, OtherBanks};
+use folklore_banks::{Shards, local_bank};
 use folklore_fixes::tags::{CORRECTION, DECISION, FACT, Tags};
+use folklore_ingest::{Ingest, Teacher};
+use folklore_privacy::{Readers, readers};
 use folklore_protocol::{BankId, Claim, Lesson, LessonDraft, LessonId, canonical::shorten};
+use folklore_recall::{Audience, Candidate, Lineage, redacted, reversals_of, support, track_of, triggers};
+use folklore_run_log::{CaseSource, Inquiry};
+use folklore_scope::{Place, USUAL_HOST_TAG};
 use folklore_store::{catalogue::RemoteHits, lesson_class::Classified, sameness::Wording};
 
 use super::{
     input::JobInput,
     ledger::{self, Ledger},
     reflection::{KnownLesson, RemovedRule, Replaceable},
-};
-use crate::{
-    api::{ApiResult, OtherBanks},
-    banks::{engine::local_bank, shards::Shards},
-    learning::{
-        ingest::Ingest,
-        run_log::source::{CaseSource, Inquiry},
-        teaching::Teacher,
-    },
-    privacy::readers::{self, Readers},
-    recall::{
-        Audience, Candidate,
-        lineage::Lineage,
-        redacted,
-        rules::{reversals_of, track_of},
-        support, triggers,
-    },
-    scope::{Place, USUAL_HOST_TAG},
 };
 
 const MAX_QUERIES: usize = 24;
@@ -48,19 +37,19 @@ const MAX_RULES_OF_RUNS: usize = 128;
 const MAX_CONFIRMED: usize = 8;
 
 /// When a lesson was first taught, by its author's clock, and whether this node did that.
-pub(super) struct FirstTaught {
+pub(crate) struct FirstTaught {
     pub at_ms: u64,
     pub is_own: bool,
 }
 
-pub(super) struct KnownLessons {
+pub(crate) struct KnownLessons {
     pub ingest: Ingest,
     pub teacher: Teacher,
     pub lineage: Arc<Lineage>,
 }
 
 /// Which lessons a mode shows the writer, and what the writer may do to them.
-pub(super) trait LessonSelection: Sync {
+pub(crate) trait LessonSelection: Sync {
     /// The most relevant first. `remote` has what the holders of a query-only bank have found.
     fn choose(&self, known: &KnownLessons, input: &JobInput, remote: &RemoteHits) -> Vec<KnownLesson>;
 
@@ -242,7 +231,7 @@ impl KnownLessons {
     }
 
     /// A conversation reports on a lesson once, even if it is reflected on in parts.
-    pub(super) fn awaits_report(&self, source: &CaseSource, id: &LessonId) -> bool {
+    pub(crate) fn awaits_report(&self, source: &CaseSource, id: &LessonId) -> bool {
         source.unreported.contains(id)
             && self.ingest.library().takes_reports(&source.bank)
             && Ledger::new(self.ingest.store()).get(&ledger::reported(&source.bank, &source.session, id)) == 0
@@ -258,7 +247,7 @@ impl KnownLessons {
         found
     }
 
-    pub(super) fn first_taught(&self, bank: &BankId, lesson: &LessonId) -> Option<FirstTaught> {
+    pub(crate) fn first_taught(&self, bank: &BankId, lesson: &LessonId) -> Option<FirstTaught> {
         let records = self.ingest.catalogue().claims(&self.ingest.shard_of(bank, lesson), lesson).ok()?;
         let teachings = records.iter().filter(|record| matches!(record.claim(), Claim::Taught { .. }));
         let first = teachings.min_by_key(|record| record.fields().at_ms)?;

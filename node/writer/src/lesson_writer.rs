@@ -5,115 +5,41 @@
 //! | --- | --- | --- |
 //! | queue | [`Intake`] | a [`CapturedRun`] is kept as *evidence*, and gets a job now, later or never |
 //! | choose | [`job`], [`Evidence`], [`KnownLessons`] | the job's *window* is filled with other runs, and with lessons |
-//! | render | [`reflection`], [`render`](super::render) | they are fitted into a prompt |
+//! | render | [`reflection`], `render` | they are fitted into a prompt |
 //! | ask, check | [`asking`] | the model answers, and gets an objection if it must |
 //! | redact, commit | [`commit`] | its lessons are stored, and linked to their runs |
 //!
 //! All calls block, except those to the model.
 
-/// The text of a file in the `prompts` folder beside the calling source file.
-macro_rules! prompt {
-    ($name:literal) => {
-        include_str!(concat!("prompts/", $name, ".txt"))
-    };
-}
-
-mod asking;
-mod case;
-mod case_store;
-mod commit;
-mod complaints;
-mod erasure;
-mod evidence;
-mod feedback;
-mod feedback_context;
-mod followed;
-mod held_out;
-mod imported_cases;
-mod input;
-mod intake;
-mod interest;
-mod job;
-mod job_context;
-mod job_subject;
-mod kept_corrections;
-mod known;
-mod ledger;
-mod loader;
-mod lost_rules;
-mod merges;
-mod modes;
-mod queue;
-mod reading_plan;
-mod reflection;
-mod removals;
-mod replay;
-mod results;
-mod rewrites;
-mod run_selection;
-mod sample;
-mod settlement;
-mod support;
-mod terms;
-mod upgrade;
-mod visits;
-mod withdrawal;
-
 use std::{path::Path, sync::Arc, time::Duration};
 
+use folklore_api::ApiResult;
+use folklore_ingest::{ExtractorBackend, Ingest, Questions, Teacher};
+use folklore_mistakes::Mistakes;
+use folklore_model_jobs::{Induction, InductionPlan, Models};
+use folklore_run_log::{Episodes, RunLog};
 use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-pub(crate) use self::{
-    case::{CapturedRun, imported_conversation, is_masked, transcript_of},
-    complaints::{ConversationCases, ImportedReplies},
-    evidence::{CASES_DIR, MAX_IMPORTED_CASES},
-    feedback::{FeedbackOn, add_current_grade},
-    input::JobInput,
-    intake::{Added, CaseImport, ImportedCase, Reading, Taken},
-    interest::is_trivial,
-    loader::Loader,
-    merges::Merges,
-    modes::PLACE_CHARS,
-    modes::conversation::estimated_tokens,
-    queue::DIR as INPUTS_DIR,
-    reading_plan::MAX_SAMPLE_CALLS,
-    reflection::prompt_view,
-    upgrade::move_into_run_log,
-};
-use self::{
+use crate::{
     case_store::CaseStore, complaints::WaitingReplies, evidence::Evidence, intake::Intake,
     kept_corrections::KeptCorrections, known::KnownLessons, queue::Queue, sample::Sample,
-};
-pub(crate) use super::run_log::source::CaseSource;
-use super::{
-    episodes::Episodes,
-    ingest::{ExtractorBackend, Ingest},
-    job_plan::Models,
-    questions::Questions,
-    run_log::RunLog,
-    teaching::Teacher,
-};
-use crate::{
-    api::ApiResult,
-    learning::worker::{Induction, InductionPlan},
-    mistakes::Mistakes,
 };
 
 /// Holds the parts of reflection together. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct LessonWriter {
+pub struct LessonWriter {
     pub intake: Arc<Intake>,
     pub queue: Arc<Queue>,
     pub questions: Arc<Questions>,
-    known: Arc<KnownLessons>,
+    pub(crate) known: Arc<KnownLessons>,
     pub mistakes: Mistakes,
-    ingest: Ingest,
-    cases: CaseStore,
+    pub(crate) ingest: Ingest,
+    pub(crate) cases: CaseStore,
     /// Only for the jobs about episodes that earlier releases have queued.
-    episodes: Episodes,
+    pub(crate) episodes: Episodes,
     models: Arc<Models>,
     /// Jobs share it while they load and commit, and an erasure has it alone.
-    erasing: Arc<RwLock<()>>,
+    pub(crate) erasing: Arc<RwLock<()>>,
 }
 
 impl LessonWriter {
@@ -183,7 +109,7 @@ impl LessonWriter {
     }
 
     /// Held during a commit, so that an undo or an erasure finds either the job or its lessons.
-    fn committing(&self) -> (RwLockReadGuard<'_, ()>, RwLockReadGuard<'_, ()>) {
+    pub(crate) fn committing(&self) -> (RwLockReadGuard<'_, ()>, RwLockReadGuard<'_, ()>) {
         (self.ingest.imports.running.read(), self.erasing.read())
     }
 
@@ -213,6 +139,6 @@ fn configured_models(settings: &Induction) -> Models {
     Models { induction, reflection, is_requested: false }
 }
 
-fn short_hash(text: &str) -> String {
+pub(crate) fn short_hash(text: &str) -> String {
     blake3::hash(text.as_bytes()).to_hex()[..16].to_owned()
 }

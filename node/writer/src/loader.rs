@@ -2,6 +2,10 @@
 
 use std::{path::PathBuf, sync::Arc};
 
+use folklore_api::Ask;
+use folklore_banks::{Banks, BlockingPool, RemoteRuns};
+use folklore_ingest::upload;
+use folklore_model_jobs::{InductionPlan, JobLoadError, JobLoader, JobMaterial, LoadedJob, Work};
 use folklore_store::storage::jobs::Job;
 
 use super::{
@@ -9,16 +13,8 @@ use super::{
     complaints::{Batch, ComplaintsJob, ConversationCases},
     modes::induction::Inductions,
 };
-use crate::{
-    api::Ask,
-    banks::{blocking::BlockingPool, remote_runs::RemoteRuns, service::Banks},
-    learning::{
-        ingest::upload,
-        worker::{InductionPlan, JobLoadError, JobLoader, JobMaterial, LoadedJob, Work},
-    },
-};
 
-pub(crate) struct Loader {
+pub struct Loader {
     lesson_writer: Arc<LessonWriter>,
     inductions: Arc<Inductions>,
     conversations: Arc<dyn ConversationCases>,

@@ -2,7 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use folklore_api::ApiResult;
+use folklore_ingest::SourceId;
+use folklore_model_jobs::JobMaterial;
 use folklore_protocol::LessonId;
+use folklore_run_log::{Inquiry, Relearning};
+use folklore_stats::EndedKind;
 use folklore_store::storage::jobs::JobId;
 
 use super::{
@@ -10,15 +15,6 @@ use super::{
     input::JobInput,
     ledger,
     reflection::{Answered, Operation},
-};
-use crate::{
-    api::ApiResult,
-    learning::{
-        run_log::source::{Inquiry, Relearning},
-        source_id::SourceId,
-        worker::JobMaterial,
-    },
-    stats::ended_runs::EndedKind,
 };
 
 /// A full answer may have left rules out, so its runs are read again: all of them while that can bring lost rules
@@ -39,7 +35,7 @@ fn advance(relearning: &mut Relearning, answer: &Answered) {
 
 impl LessonWriter {
     /// What a relearning goes on with after `answer`. `None` if it has read all runs, or if the job was dropped.
-    pub(super) fn rest_of_relearning(&self, job: &JobId, subject: &JobMaterial, answer: &Answered) -> Option<JobInput> {
+    pub(crate) fn rest_of_relearning(&self, job: &JobId, subject: &JobMaterial, answer: &Answered) -> Option<JobInput> {
         let JobMaterial::Input(id) = subject else { return None };
         answer.shown.input.source.relearning()?;
         let mut rest = self.queue.read(id).ok()?;

@@ -14,11 +14,17 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_api::ApiResult;
+use folklore_banks::{SyncWatch, wait};
 use folklore_fixes::tags::Tags;
+use folklore_pacing::timing;
 use folklore_protocol::{
     AuthorId, BankId, LessonId,
     duties::{MIN_FAN_IN, MergeTree, merge_wait_ms},
 };
+use folklore_recall::{Candidate, MERGED_TAG};
+use folklore_run_log::Inquiry;
+use folklore_scope::{Place, environment::environment_of};
 use folklore_store::lesson_class::Classified;
 
 use self::batch::{fan_in, may_share_call, take_batch};
@@ -26,15 +32,6 @@ use super::{
     LessonWriter,
     ledger::{self, Ledger},
     terms::{Frequencies, Terms},
-};
-use crate::{
-    api::ApiResult,
-    banks::{blocking::wait, sync_watch::SyncWatch},
-    environment::environment_of,
-    learning::run_log::source::Inquiry,
-    recall::{Candidate, rules::MERGED_TAG},
-    scope::Place,
-    timing,
 };
 
 /// The latest rules of a project that are compared.
@@ -85,7 +82,7 @@ struct Conflict {
     merges: Vec<OpenMerge>,
 }
 
-pub(crate) struct Merges {
+pub struct Merges {
     lesson_writer: LessonWriter,
     open: BTreeMap<Group, Conflict>,
     /// How often in a row this site has merged rivals out of turn.

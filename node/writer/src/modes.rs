@@ -7,18 +7,20 @@
 //! | [`playbook`] | many runs of one agent with tools, and all feedback on them | its playbook, checks and routines |
 //! | [`induction`] | a stored run, or some of one task | ReasoningBank's lessons, verdicts and procedures |
 //!
-//! The worker runs any of them as a [`LoadedJob`](crate::learning::worker::LoadedJob). The first three are *reflections*:
+//! The worker runs any of them as a `LoadedJob`. The first three are *reflections*:
 //! the writer also sees the current lessons, and changes them. They share that job, and a [`Mode`] has what differs.
 //!
 //! To add a mode, give it a folder here and a place in [`BY_PRECEDENCE`]. It may take any of its parts from another.
 
-pub(super) mod conversation;
-pub(super) mod induction;
-mod playbook;
-pub(super) mod rules;
+pub(crate) mod conversation;
+pub(crate) mod induction;
+pub(crate) mod playbook;
+pub(crate) mod rules;
 
-pub(crate) use self::playbook::MAX_CHARS as PLACE_CHARS;
-pub(super) use self::playbook::is_valid_edit;
+use folklore_model_jobs::Induction;
+use folklore_run_log::CaseSource;
+
+pub(crate) use self::playbook::is_valid_edit;
 use super::{
     commit::Commits,
     evidence::Habit,
@@ -27,10 +29,9 @@ use super::{
     reflection::{Checks, Prompts},
     run_selection::RunSelection,
 };
-use crate::learning::{run_log::source::CaseSource, worker::Induction};
 
 /// What a kind of reflection supplies for each step of its job.
-pub(super) struct Mode {
+pub(crate) struct Mode {
     pub runs: &'static dyn RunSelection,
     pub lessons: &'static dyn LessonSelection,
     pub prompts: &'static dyn Prompts,
@@ -41,15 +42,15 @@ pub(super) struct Mode {
 /// The modes that take only some runs. [`conversation`] gets the others.
 const BY_PRECEDENCE: [&Mode; 2] = [&playbook::MODE, &rules::MODE];
 
-pub(super) fn of_run(settings: &Induction, source: &CaseSource) -> &'static Mode {
+pub(crate) fn of_run(settings: &Induction, source: &CaseSource) -> &'static Mode {
     BY_PRECEDENCE.into_iter().find(|mode| mode.runs.takes(settings, source)).unwrap_or(&conversation::MODE)
 }
 
-pub(super) fn of_job(settings: &Induction, input: &JobInput) -> &'static Mode {
+pub(crate) fn of_job(settings: &Induction, input: &JobInput) -> &'static Mode {
     BY_PRECEDENCE.into_iter().find(|mode| mode.runs.reads(settings, input)).unwrap_or(&conversation::MODE)
 }
 
 /// The mode that puts a run on its own track, if any does.
-pub(super) fn claiming(settings: &Induction, run: &JobInput, habit: Habit) -> Option<&'static Mode> {
+pub(crate) fn claiming(settings: &Induction, run: &JobInput, habit: Habit) -> Option<&'static Mode> {
     BY_PRECEDENCE.into_iter().find(|mode| mode.runs.claims(settings, run, habit))
 }

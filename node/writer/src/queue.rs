@@ -10,49 +10,44 @@ use std::{
     sync::Arc,
 };
 
+use folklore_api::{ApiResult, Ask};
+use folklore_config::private_files as files;
+use folklore_ingest::{Ingest, IngestError, RecentImports, Reflected, SourceId};
+use folklore_model_jobs::{
+    CORRECTION_SUFFIX, FEEDBACK_SUFFIX, Induction, InductionPlan, JobMaterial, SAMPLE_SUFFIX, Work,
+};
 use folklore_protocol::{BankId, LessonId, RunDigest};
+use folklore_run_log::{CaseSource, Inquiry, StoredCase};
 use folklore_store::storage::jobs::{Job, JobId, Jobs, QueueError, Queued, Settings};
 use parking_lot::Mutex;
 
-pub(super) use self::references::Reference;
+pub(crate) use self::references::Reference;
 use super::{
     case::CapturedRun,
     case_store::CaseStore,
     input::JobInput,
     ledger::{self, Ledger},
-    short_hash,
 };
-use crate::{
-    api::{ApiResult, Ask},
-    config::private_files as files,
-    learning::{
-        ingest::{Ingest, IngestError, RecentImports, Reflected, SourceId},
-        run_log::{
-            case::StoredCase,
-            source::{CaseSource, Inquiry},
-        },
-        worker::{CORRECTION_SUFFIX, FEEDBACK_SUFFIX, Induction, InductionPlan, JobMaterial, SAMPLE_SUFFIX, Work},
-    },
-};
+use crate::lesson_writer::short_hash;
 
 /// The directory in a home.
-pub(crate) const DIR: &str = "episodes/digests";
+pub const DIR: &str = "episodes/digests";
 /// Release 0.1.4 ended the id of an input like this if it had several attempts.
 const COMPARISON_SUFFIX: &str = "-attempts";
 /// Comes before [`CORRECTION_SUFFIX`] in the id of a relearning. Like a correction, it is urgent and is never shed.
 const RELEARNING_MARK: &str = "-relearning";
 
-pub(crate) struct Queue {
+pub struct Queue {
     home: PathBuf,
     ingest: Ingest,
     cases: CaseStore,
-    pub(super) induction: Arc<Induction>,
+    pub(crate) induction: Arc<Induction>,
     /// Held while the ledger is changed, and from an input's creation until its job is queued.
-    pub(super) updating: Mutex<()>,
+    pub(crate) updating: Mutex<()>,
 }
 
 impl Queue {
-    pub(super) fn new(home: &Path, cases: CaseStore, induction: Arc<Induction>) -> Self {
+    pub(crate) fn new(home: &Path, cases: CaseStore, induction: Arc<Induction>) -> Self {
         Self { home: home.to_owned(), ingest: cases.ingest.clone(), cases, induction, updating: Mutex::default() }
     }
 
@@ -60,7 +55,7 @@ impl Queue {
     /// the run.
     ///
     /// Returns the ids of its inputs: none if there is no room, and several for a user's long conversation.
-    pub(super) fn submit(
+    pub(crate) fn submit(
         &self,
         plan: &InductionPlan,
         run: &CapturedRun,
@@ -108,7 +103,7 @@ impl Queue {
     }
 
     /// The settings of a changed ledger. For an import, their earlier values are saved, so that an undo can restore them.
-    pub(super) fn undoable(&self, import_stamp_ms: Option<u64>, ledger: Ledger<'_>) -> ApiResult<Settings> {
+    pub(crate) fn undoable(&self, import_stamp_ms: Option<u64>, ledger: Ledger<'_>) -> ApiResult<Settings> {
         if let Some(stamp_ms) = import_stamp_ms {
             let changes = Vec::from_iter(ledger.before.iter().map(|&(key, before)| Reflected::Ledger { key, before }));
             self.import_history().note_all(stamp_ms, &changes)?;
@@ -117,7 +112,7 @@ impl Queue {
     }
 
     /// Writes an input's file, and returns the job that reads it.
-    pub(super) fn save_input(&self, plan: &InductionPlan, id: String, input: &JobInput) -> ApiResult<Vec<u8>> {
+    pub(crate) fn save_input(&self, plan: &InductionPlan, id: String, input: &JobInput) -> ApiResult<Vec<u8>> {
         self.write_input(&id, input)?;
         Ok(job_about(plan, &input.source, id))
     }
@@ -131,7 +126,7 @@ impl Queue {
 
     /// Like [`Self::queue_jobs`], for a run that has just ended: old routine jobs make room. Returns the number of
     /// jobs, which is 0 if the queue is full of feedback. Nothing is written then.
-    pub(super) fn queue_run_jobs(&self, bank: BankId, jobs: Vec<Vec<u8>>, settings: Settings) -> ApiResult<u64> {
+    pub(crate) fn queue_run_jobs(&self, bank: BankId, jobs: Vec<Vec<u8>>, settings: Settings) -> ApiResult<u64> {
         let count = jobs.len() as u64;
         match self.induction.queue_making_room(jobs, self.ingest.now_ms()) {
             Ok(queued) => self.commit_queued(bank, queued, settings).map(|()| count),
@@ -174,7 +169,7 @@ impl Queue {
     }
 
     /// The ids of the queued inputs of the same run.
-    pub(super) fn waiting_inputs(&self, input: &JobInput) -> Vec<String> {
+    pub(crate) fn waiting_inputs(&self, input: &JobInput) -> Vec<String> {
         let name = short_hash(&input.source.conversation);
         // A session's subagents have its name, and other tasks.
         let is_same =
@@ -184,12 +179,12 @@ impl Queue {
     }
 
     /// Whether a job other than `except` is waiting or running whose source `is_wanted`.
-    pub(super) fn has_open_job(&self, except: &JobId, is_wanted: impl Fn(&CaseSource) -> bool) -> bool {
+    pub(crate) fn has_open_job(&self, except: &JobId, is_wanted: impl Fn(&CaseSource) -> bool) -> bool {
         self.open_sources(Some(except)).any(|source| is_wanted(&source))
     }
 
     /// The lessons of the merges that are waiting or running.
-    pub(super) fn lessons_being_merged(&self) -> BTreeSet<LessonId> {
+    pub(crate) fn lessons_being_merged(&self) -> BTreeSet<LessonId> {
         let mut lessons = BTreeSet::new();
         for source in self.open_sources(None) {
             if let Some(Inquiry::Merge { lessons: merged }) = &source.inquiry {
@@ -209,18 +204,18 @@ impl Queue {
         })
     }
 
-    pub(super) fn has_job(&self, id: &JobId) -> bool {
+    pub(crate) fn has_job(&self, id: &JobId) -> bool {
         self.induction.jobs.list().iter().any(|(job, _)| job.id() == *id)
     }
 
     /// The inputs of the queued and failed relearnings.
-    pub(super) fn relearning_inputs(&self) -> Vec<JobInput> {
+    pub(crate) fn relearning_inputs(&self) -> Vec<JobInput> {
         let ids = self.input_jobs().into_iter().map(|(_, id)| id);
         ids.filter(|id| id.contains(RELEARNING_MARK)).filter_map(|id| self.read(&id).ok()).collect()
     }
 
     /// Drops the jobs of the other runs that a call has read or passed over.
-    pub(super) fn drop_shared(&self, input: &JobInput) -> ApiResult<()> {
+    pub(crate) fn drop_shared(&self, input: &JobInput) -> ApiResult<()> {
         let grades = input.new_grades();
         let new = input.job.others.iter().filter(|run| grades.contains(&run.grade.graded_ms));
         let mut names = BTreeSet::from_iter(new.map(|run| short_hash(&run.conversation)));
@@ -233,21 +228,21 @@ impl Queue {
     }
 
     /// Drops the jobs of a conversation, and its feedback that waits for room.
-    pub(super) fn erase(&self, conversation: &str) -> ApiResult<()> {
+    pub(crate) fn erase(&self, conversation: &str) -> ApiResult<()> {
         self.erase_overflow(conversation)?;
         let name = short_hash(conversation);
         self.drop_inputs(|id| conversation_in(id) == name).map(drop)
     }
 
     /// Drops every job that would read one of these finished runs.
-    pub(super) fn drop_jobs_about(&self, runs: &BTreeSet<&RunDigest>) -> ApiResult<()> {
+    pub(crate) fn drop_jobs_about(&self, runs: &BTreeSet<&RunDigest>) -> ApiResult<()> {
         let is_about_run = |case: StoredCase| case.source.run.is_some_and(|run| runs.contains(&run));
         self.drop_inputs(|id| self.outline(id).is_ok_and(is_about_run))?;
         self.drop_inductions(|work| work.runs.iter().any(|run| runs.contains(run)))
     }
 
     /// The answer to a running one is discarded.
-    pub(super) fn drop_inductions(&self, is_unwanted: impl Fn(&Work) -> bool) -> ApiResult<()> {
+    pub(crate) fn drop_inductions(&self, is_unwanted: impl Fn(&Work) -> bool) -> ApiResult<()> {
         for (job, _) in self.induction.jobs.list() {
             if Work::from_bytes(&job.work).is_ok_and(|work| is_unwanted(&work)) {
                 self.induction.jobs.drop_job(&job.id())?;
@@ -257,13 +252,13 @@ impl Queue {
     }
 
     /// Drops the comparisons that release 0.1.4 queued, if their inputs hold copies of these runs.
-    pub(super) fn erase_from_comparisons(&self, runs: &[SourceId]) -> ApiResult<()> {
+    pub(crate) fn erase_from_comparisons(&self, runs: &[SourceId]) -> ApiResult<()> {
         let has_run = |input: JobInput| input.ids().iter().any(|id| runs.contains(id));
         self.drop_inputs(|id| id.ends_with(COMPARISON_SUFFIX) && self.read(id).is_ok_and(has_run)).map(drop)
     }
 
     /// A drop or a crash leaves such inputs behind.
-    pub(super) fn delete_unused_inputs(&self) -> ApiResult<()> {
+    pub(crate) fn delete_unused_inputs(&self) -> ApiResult<()> {
         let _updating = self.updating.lock();
         let stored = files::list(&self.home.join(DIR))?;
         if stored.is_empty() {
@@ -277,7 +272,7 @@ impl Queue {
         Ok(())
     }
 
-    pub(super) fn drop_inputs(&self, is_unwanted: impl Fn(&str) -> bool) -> ApiResult<u64> {
+    pub(crate) fn drop_inputs(&self, is_unwanted: impl Fn(&str) -> bool) -> ApiResult<u64> {
         let mut dropped = 0;
         for (job, id) in self.input_jobs().into_iter().filter(|(_, id)| is_unwanted(id)) {
             dropped += u64::from(self.induction.jobs.drop_job(&job)?);
@@ -295,7 +290,7 @@ impl Queue {
         .collect()
     }
 
-    pub(super) fn update(&self, bank: BankId, changes: impl IntoIterator<Item = (ledger::Key, u64)>) -> ApiResult<()> {
+    pub(crate) fn update(&self, bank: BankId, changes: impl IntoIterator<Item = (ledger::Key, u64)>) -> ApiResult<()> {
         let _updating = self.updating.lock();
         let mut ledger = Ledger::new(self.ingest.store());
         for (key, value) in changes {
@@ -305,15 +300,15 @@ impl Queue {
         if settings.is_empty() { Ok(()) } else { self.write(bank, &settings) }
     }
 
-    pub(super) fn write(&self, bank: BankId, settings: &Settings) -> ApiResult<()> {
+    pub(crate) fn write(&self, bank: BankId, settings: &Settings) -> ApiResult<()> {
         Ok(self.ingest.write_settings(&bank, settings)?)
     }
 
-    pub(super) fn import_history(&self) -> RecentImports<'_> {
+    pub(crate) fn import_history(&self) -> RecentImports<'_> {
         RecentImports::new(&self.ingest, &self.home)
     }
 
-    pub(super) fn path(&self, id: &str) -> PathBuf {
+    pub(crate) fn path(&self, id: &str) -> PathBuf {
         self.home.join(DIR).join(format!("{id}.json"))
     }
 }
@@ -325,7 +320,7 @@ fn job_about(plan: &InductionPlan, source: &CaseSource, input_id: String) -> Vec
 }
 
 /// The project, the conversation and the part. The worker runs one job of a project at a time.
-pub(super) fn input_id(plan: &InductionPlan, identity: &str, input: &JobInput) -> String {
+pub(crate) fn input_id(plan: &InductionPlan, identity: &str, input: &JobInput) -> String {
     let CaseSource { bank, projects, conversation, .. } = &input.source;
     let project = format!("{bank} {}", projects.first().map_or("", String::as_str));
     let part = format!("{identity} {} {}", input.transcript.earlier_steps, plan.target.describe());

@@ -6,13 +6,13 @@
 use std::{cmp::Reverse, collections::BTreeMap};
 
 /// The calls that a sample may take.
-pub(crate) const MAX_SAMPLE_CALLS: usize = 6;
+pub const MAX_SAMPLE_CALLS: usize = 6;
 /// A rule has a link to each case of its call, and those links must fit one setting of the store.
-pub(super) const MAX_CASES_OF_CALL: usize = 400;
+pub(crate) const MAX_CASES_OF_CALL: usize = 400;
 
 /// What the plan needs to know of a case.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Candidate {
+pub(crate) struct Candidate {
     /// A hash of its right answer.
     pub answer: u64,
     /// The room that it takes in a prompt.
@@ -26,7 +26,7 @@ pub(super) struct Candidate {
 ///
 /// Dated cases are read in their order, so that the last call has the latest practice. Others are dealt out, because a
 /// file may be sorted by its answers.
-pub(super) fn plan(cases: &[Candidate], room: usize) -> Vec<Vec<usize>> {
+pub(crate) fn plan(cases: &[Candidate], room: usize) -> Vec<Vec<usize>> {
     let size = |at: usize| cases[at].bytes.max(room.div_ceil(MAX_CASES_OF_CALL)).min(room);
     let required = Vec::from_iter((0..cases.len()).filter(|at| cases[*at].is_required));
     let required_bytes: usize = required.iter().map(|at| size(*at)).sum();
@@ -81,7 +81,7 @@ fn sample(cases: &[Candidate], budget: usize, size: &impl Fn(usize) -> usize) ->
 }
 
 /// Divides `positions` by the right answers of their cases.
-pub(super) fn group_by_answer(cases: &[Candidate], positions: &[usize]) -> Vec<Vec<usize>> {
+pub(crate) fn group_by_answer(cases: &[Candidate], positions: &[usize]) -> Vec<Vec<usize>> {
     let mut by_answer = BTreeMap::<u64, Vec<usize>>::new();
     for at in positions {
         by_answer.entry(cases[*at].answer).or_default().push(*at);
@@ -91,7 +91,7 @@ pub(super) fn group_by_answer(cases: &[Candidate], positions: &[usize]) -> Vec<V
 
 /// One item from each of `count` equal stretches, the last stretch first. A fixed stride could keep meeting the same
 /// row of a table that repeats itself, so the place within each stretch varies.
-pub(super) fn spread(items: &[usize], count: usize) -> impl Iterator<Item = usize> {
+pub(crate) fn spread(items: &[usize], count: usize) -> impl Iterator<Item = usize> {
     let count = count.min(items.len());
     let start = move |stretch: usize| (stretch as u64 * items.len() as u64 / count as u64) as usize;
     (0..count).rev().map(move |stretch| {

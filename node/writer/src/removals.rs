@@ -2,7 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use folklore_api::ApiResult;
+use folklore_ingest::WaitingLesson;
 use folklore_protocol::{BankId, LessonId};
+use folklore_recall::{Removal, written_ms};
 use folklore_store::lesson_class::Classified;
 
 use super::{
@@ -11,11 +14,6 @@ use super::{
     input::JobInput,
     job_context::ShownRun,
     ledger::{self, Ledger},
-};
-use crate::{
-    api::ApiResult,
-    learning::ingest::WaitingLesson,
-    recall::{removals::Removal, rules::written_ms},
 };
 
 impl LessonWriter {
@@ -34,7 +32,7 @@ impl LessonWriter {
     }
 
     /// A restoration or a removal may have arrived a moment ago, so a job cannot rely on the periodic scan.
-    pub(super) fn has_undone_grade(&self, input: &JobInput) -> ApiResult<bool> {
+    pub(crate) fn has_undone_grade(&self, input: &JobInput) -> ApiResult<bool> {
         self.follow_restorations()?;
         let evidence = self.intake.evidence.lock();
         let is_set_aside = |run: &ShownRun| {

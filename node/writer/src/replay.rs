@@ -2,20 +2,15 @@
 
 use std::{collections::BTreeSet, sync::LazyLock};
 
-use folklore_script::{Call, Engine, Gate, Permission, Program, Progress, Routine};
+use folklore_model_jobs::{Transcript, shortened, tool_of};
+use folklore_privacy::{JsTokenKind, tokens};
+use folklore_script_engine::{Call, Engine, Gate, Permission, Program, Progress, Routine};
+use folklore_scripts::{is_inner, source};
 use folklore_store::run::clean;
 use regex::Regex;
 use serde_json::{Map, Value};
 
 use super::{case::is_masked, input::JobInput, reflection::Note};
-use crate::{
-    learning::{
-        obstacle::tool_of,
-        render::{Transcript, shortened},
-    },
-    privacy::sanitize::routine::{JsTokenKind, tokens},
-    scripts::{inner_steps::is_inner, source},
-};
 
 /// The name under which the tried routine is called, and which the engine's errors have.
 const CALL_NAME: &str = "routine";
@@ -40,7 +35,7 @@ struct RecordedRun<'a> {
 }
 
 /// Why a routine does not load, or fails or warns on its example. The replay ends without a verdict where the records do.
-pub(super) fn failure(mut engine: Engine, input: &JobInput, note: &Note) -> Option<String> {
+pub(crate) fn failure(mut engine: Engine, input: &JobInput, note: &Note) -> Option<String> {
     let routine = Routine { call_name: CALL_NAME.into(), name: note.title.clone(), code: note.text.clone() };
     let mut program = Program { routines: vec![routine], ..Program::default() };
     let mut run = RecordedRun { calls: Vec::new(), next: 0 };

@@ -2,13 +2,11 @@
 //!
 //! The call decides that, and never the result's text, which could pose as anything.
 
+use folklore_ingest::links;
+use folklore_model_jobs::tool_of;
+use folklore_privacy::{among, pieces};
+use folklore_scope::Host;
 use folklore_store::run::Step;
-
-use crate::{
-    learning::{obstacle::tool_of, teaching::links},
-    privacy::sanitize::words::{among, pieces},
-    scope::Host,
-};
 
 /// Words that name an API's documentation wherever they stand.
 const SPECIFICATIONS: &str = "documentation openapi swagger";
@@ -20,7 +18,7 @@ const READS: &str = "get read show";
 const BROWSERS: &str = "browser navigate goto click snapshot";
 
 /// Whether the step at `at` looks up how a tool or an API works. A page does only if no result has led the agent to its host.
-pub(super) fn is_documentation(steps: &[Step], at: usize) -> bool {
+pub(crate) fn is_documentation(steps: &[Step], at: usize) -> bool {
     if tool_of(&steps[at]).is_some_and(|tool| names_documentation_tool(short_name(tool))) {
         return true;
     }
@@ -29,7 +27,7 @@ pub(super) fn is_documentation(steps: &[Step], at: usize) -> bool {
 }
 
 /// The link of the page on which a browser's call has ended.
-pub(super) fn page_link(step: &Step) -> Option<String> {
+pub(crate) fn page_link(step: &Step) -> Option<String> {
     if !has_any(tool_of(step)?, BROWSERS) {
         return None;
     }
@@ -38,7 +36,7 @@ pub(super) fn page_link(step: &Step) -> Option<String> {
 }
 
 /// A tool's name without its server's prefix.
-pub(super) fn short_name(tool: &str) -> &str {
+pub(crate) fn short_name(tool: &str) -> &str {
     tool.rsplit("__").next().unwrap_or(tool)
 }
 

@@ -14,12 +14,12 @@ fn words(text: &str) -> Vec<String> {
 }
 
 /// Whether two texts differ in nothing but their counts and their layout.
-pub(super) fn is_same_rule(one: &str, other: &str) -> bool {
+pub(crate) fn is_same_rule(one: &str, other: &str) -> bool {
     words(one) == words(other)
 }
 
 /// Whether `new` undoes all that `current` has changed in `former`.
-pub(super) fn goes_back(former: &str, current: &str, new: &str) -> bool {
+pub(crate) fn goes_back(former: &str, current: &str, new: &str) -> bool {
     if is_same_rule(former, new) {
         return !is_same_rule(former, current);
     }

@@ -2,7 +2,12 @@
 
 use std::time::Duration;
 
+use folklore_api::ApiResult;
+use folklore_ingest::Ingest;
+use folklore_model_jobs::Induction;
+use folklore_pacing::timing;
 use folklore_protocol::Lesson;
+use folklore_run_log::{CaseSource, RunTools};
 use folklore_store::run::Run;
 
 use super::{
@@ -10,15 +15,10 @@ use super::{
     evidence::{Evidence, EvidenceEntry, Habit},
     input::JobInput,
 };
-use crate::{
-    api::ApiResult,
-    learning::{ingest::Ingest, live_run::RunTools, run_log::source::CaseSource, worker::Induction},
-    timing,
-};
 
-pub(super) trait RunSelection: Sync {
+pub(crate) trait RunSelection: Sync {
     /// The name of its *track*, if it has one. The evidence keeps a track's runs apart from all others, and its
-    /// lessons are [recognised](crate::recall::rules::track_of) by their class.
+    /// lessons are recognised by their class.
     fn track(&self) -> Option<&'static str> {
         None
     }
@@ -59,7 +59,7 @@ pub(super) trait RunSelection: Sync {
     fn fill_window(&self, evidence: &Evidence, input: &mut JobInput) -> ApiResult<bool>;
 
     /// For each call about an import, the positions of its `cases`. `None` leaves that to the
-    /// [reading plan](super::reading_plan).
+    /// [reading plan](crate::reading_plan).
     fn plan_import(&self, _cases: &[&EvidenceEntry]) -> Option<Vec<Vec<usize>>> {
         None
     }
@@ -77,7 +77,7 @@ pub(super) trait RunSelection: Sync {
 }
 
 /// Runs that end in quick succession, and so share one call.
-pub(super) struct Burst {
+pub(crate) struct Burst {
     /// A longer pause between two runs ends the burst.
     pub max_gap: Duration,
     pub max_length: Duration,

@@ -8,14 +8,12 @@ use std::{
     path::Path,
 };
 
+use folklore_config::private_files::FileError;
+use folklore_model_jobs::tool_of;
+use folklore_stats::{CountsFile, short_hash};
 use serde::{Deserialize, Serialize};
 
 use super::input::JobInput;
-use crate::{
-    config::private_files::FileError,
-    learning::obstacle::tool_of,
-    stats::counts_file::{CountsFile, short_hash},
-};
 
 const FILE: &str = "episodes/sample.json";
 /// Lessons shorten an interval no further than this, because some models find one in every run.
@@ -31,7 +29,7 @@ struct Kind {
     runs: u32,
 }
 
-pub(super) struct Sample(CountsFile<BTreeMap<String, Kind>>);
+pub(crate) struct Sample(CountsFile<BTreeMap<String, Kind>>);
 
 impl Sample {
     pub fn open(home: &Path) -> Self {
@@ -77,7 +75,7 @@ impl Sample {
 }
 
 /// The hashes of a run's kinds of work.
-pub(super) fn kinds_of(JobInput { source, transcript, .. }: &JobInput) -> Vec<String> {
+pub(crate) fn kinds_of(JobInput { source, transcript, .. }: &JobInput) -> Vec<String> {
     let mut tools: BTreeSet<&str> = transcript.steps.iter().filter_map(tool_of).collect();
     if tools.is_empty() {
         tools.insert("");

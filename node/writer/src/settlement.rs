@@ -13,6 +13,12 @@ mod wording;
 
 use std::collections::BTreeMap;
 
+use folklore_api::ApiResult;
+use folklore_ingest::{Ingest, KeptQuestion, SourceId, Topic};
+use folklore_mistakes::{MistakeRef, MistakenRun, Occurrence};
+use folklore_model_jobs::{JobMaterial, ModelError};
+use folklore_recall::MistakeId;
+
 use self::outcome::{Outcome, Reply};
 use super::{
     LessonWriter,
@@ -21,16 +27,6 @@ use super::{
         Answered, Reflection,
         findings::{Finding, MistakeName, RunRef},
     },
-};
-use crate::{
-    api::ApiResult,
-    learning::{
-        ingest::Ingest,
-        questions::{KeptQuestion, Topic},
-        source_id::SourceId,
-        worker::{JobMaterial, ModelError},
-    },
-    mistakes::{MistakeId, MistakeRef, MistakenRun, Occurrence},
 };
 
 /// A person is asked once so many runs have made a mistake although they had its fix.
@@ -48,7 +44,7 @@ struct Point<'a> {
 }
 
 impl LessonWriter {
-    pub(super) fn settle(&self, answer: &Answered, committer: &Committer, applied: &Applied<'_>) -> ApiResult<()> {
+    pub(crate) fn settle(&self, answer: &Answered, committer: &Committer, applied: &Applied<'_>) -> ApiResult<()> {
         let shown = &answer.shown;
         self.remove_obsolete_questions(&shown.input.job.feedback)?;
         let runs = shown.runs_with_feedback();
@@ -86,7 +82,7 @@ impl LessonWriter {
     }
 
     /// Lists the feedback of a job that has failed as having led to nothing. A retry replaces that.
-    pub(super) fn settle_failure(
+    pub(crate) fn settle_failure(
         &self,
         subject: &JobMaterial,
         shown: &Reflection,

@@ -2,7 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_api::ApiResult;
+use folklore_ingest::{Ingest, Relation, is_label_free};
 use folklore_protocol::{BankId, LessonId};
+use folklore_recall::CORRECTED;
+use folklore_run_log::{CaseGrade, CaseSource};
 
 use super::{
     case::CapturedRun,
@@ -10,16 +14,9 @@ use super::{
     ledger::{self, Ledger},
     reflection::Operation,
 };
-use crate::{
-    api::ApiResult,
-    learning::{
-        ingest::{CORRECTED, Ingest, Relation, is_label_free},
-        run_log::{grade::CaseGrade, source::CaseSource},
-    },
-};
 
 /// Notes a conversation that is about to be read for the first time. Call it before its steps count as covered.
-pub(super) fn note_reading(ledger: &mut Ledger<'_>, conversation: &CapturedRun) {
+pub(crate) fn note_reading(ledger: &mut Ledger<'_>, conversation: &CapturedRun) {
     let source = &conversation.input.source;
     let is_covered = ledger.get(&ledger::covered(&source.bank, &conversation.identity)) != 0;
     let is_followed = source.run.is_some() && ledger.get(&ledger::followed(&source.bank, &source.session)) != 0;
@@ -32,12 +29,12 @@ pub(super) fn note_reading(ledger: &mut Ledger<'_>, conversation: &CapturedRun) 
 ///
 /// A track's lessons come from many runs, and one mistake says little against them. There the writer mends what is to
 /// blame, and only an amendment takes anything back: what the earlier correction has taught.
-pub(super) fn may_take_back(source: &CaseSource, grade: &CaseGrade) -> bool {
+pub(crate) fn may_take_back(source: &CaseSource, grade: &CaseGrade) -> bool {
     grade.correction.as_ref().is_some_and(|correction| source.track.is_none() || correction.is_amendment())
 }
 
 /// Lists in a corrected input the current lessons that its run wrote or confirmed.
-pub(super) fn with_earlier_lessons(ingest: &Ingest, mut input: JobInput) -> ApiResult<JobInput> {
+pub(crate) fn with_earlier_lessons(ingest: &Ingest, mut input: JobInput) -> ApiResult<JobInput> {
     let lessons = lessons_of_corrected(ingest, &input)?;
     let ids = input.ids();
     let bank = &input.source.bank;
@@ -91,7 +88,7 @@ fn lessons_of_corrected(ingest: &Ingest, input: &JobInput) -> ApiResult<BTreeMap
 
 /// Takes back the corrected run's support for each lesson that the model has neither confirmed nor replaced, and
 /// retracts those that have no other.
-pub(super) fn take_back_support(ingest: &Ingest, input: &JobInput, operations: &[Operation]) -> ApiResult<()> {
+pub(crate) fn take_back_support(ingest: &Ingest, input: &JobInput, operations: &[Operation]) -> ApiResult<()> {
     let source = &input.source;
     let ids = input.ids();
     let sources = ingest.sources();
@@ -111,7 +108,7 @@ pub(super) fn take_back_support(ingest: &Ingest, input: &JobInput, operations: &
 }
 
 /// Takes back a run's support for its lessons, and withdraws those that have no other.
-pub(super) fn retract_lessons_of(ingest: &Ingest, input: &JobInput) -> ApiResult<()> {
+pub(crate) fn retract_lessons_of(ingest: &Ingest, input: &JobInput) -> ApiResult<()> {
     let bank = &input.source.bank;
     let ids = input.ids();
     let sources = ingest.sources();
@@ -137,7 +134,7 @@ pub(super) fn retract_lessons_of(ingest: &Ingest, input: &JobInput) -> ApiResult
 ///
 /// Relearning leaves two kinds of lesson in `supported` that do not count. One is an erased version that no current
 /// lesson descends from. The other was relearned from an ended version, and so is only a copy of it.
-pub(super) fn has_other_use(
+pub(crate) fn has_other_use(
     ingest: &Ingest,
     bank: &BankId,
     supported: &[LessonId],

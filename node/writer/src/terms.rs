@@ -10,7 +10,7 @@ const MAX_TERMS: usize = 512;
 
 /// Short hashes of the stems of some texts. Numbers are left out, because they differ in every case.
 #[derive(Default)]
-pub(super) struct Terms(BTreeSet<u32>);
+pub(crate) struct Terms(BTreeSet<u32>);
 
 impl Terms {
     pub fn of<'t>(texts: impl IntoIterator<Item = &'t str>) -> Self {
@@ -47,7 +47,7 @@ impl Terms {
 }
 
 /// The number of texts that have each term.
-pub(super) struct Frequencies(BTreeMap<u32, u32>);
+pub(crate) struct Frequencies(BTreeMap<u32, u32>);
 
 impl Frequencies {
     pub fn of<'t>(texts: impl IntoIterator<Item = &'t Terms>) -> Self {

@@ -4,6 +4,10 @@
 
 use std::{collections::HashMap, fs, path::Path};
 
+use folklore_api::ApiResult;
+use folklore_config::private_files as files;
+use folklore_run_log::{CaseSteps, CaseSummary, KeptCase, RunLog, StoredCase, is_conversation};
+use folklore_store::integrity;
 use serde::Deserialize;
 
 use super::{
@@ -11,18 +15,8 @@ use super::{
     case_store::stored_run_id,
     evidence::{CaseLine, summary_of},
     queue::{DIR as INPUTS_DIR, Reference},
-    short_hash,
 };
-use crate::{
-    api::ApiResult,
-    config::private_files as files,
-    integrity,
-    learning::run_log::{
-        RunLog,
-        case::{CaseSteps, CaseSummary, KeptCase, StoredCase},
-        is_conversation,
-    },
-};
+use crate::lesson_writer::short_hash;
 
 const CASES_DIR: &str = "episodes/attempts";
 const CORRECTIONS_DIR: &str = "episodes/corrections";
@@ -34,7 +28,7 @@ struct FileReference {
     graded_ms: u64,
 }
 
-pub(crate) fn move_into_run_log(home: &Path) -> ApiResult<()> {
+pub fn move_into_run_log(home: &Path) -> ApiResult<()> {
     let log = RunLog::new(home);
     if home.join(CASES_DIR).exists() {
         move_cases(home, &log)?;

@@ -1,12 +1,14 @@
 //! The hosts that the runs of a call have visited.
 
+use folklore_model_jobs::Transcript;
+use folklore_scope::Host;
+
 use super::{case::is_masked, input::JobInput};
-use crate::{learning::render::Transcript, scope::Host};
 
 /// The hosts that are kept of one call's runs, those with the most runs first.
 const MAX_HOSTS: usize = 48;
 
-pub(super) struct Visit {
+pub(crate) struct Visit {
     pub host: Host,
     /// The host's name. The prompt hides an internal one, which gets a label such as `internal-3-1` instead.
     pub label: String,
@@ -14,7 +16,7 @@ pub(super) struct Visit {
     pub runs: Vec<usize>,
 }
 
-pub(super) struct Visits {
+pub(crate) struct Visits {
     pub hosts: Vec<Visit>,
     /// The number of all runs.
     pub runs: usize,

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use folklore_api::{ApiResult, Grade};
+use folklore_ingest::{Relation, is_label_free};
 use folklore_protocol::LessonId;
 
 use super::{
@@ -10,10 +12,6 @@ use super::{
     input::JobInput,
     ledger::{self, Ledger},
     support,
-};
-use crate::{
-    api::{ApiResult, Grade},
-    learning::ingest::{Relation, is_label_free},
 };
 
 impl LessonWriter {

@@ -19,7 +19,7 @@ ADVERBS = "early|late|twice|slowly|briefly|first|last|again|alone|carefully|quic
 MARK = re.compile(rf"\b(?:{ADVERBS}) and (?:{ADVERBS})\b")
 SHOWN_LESSON = re.compile(r'^(L\d+)[^\n]*:\n((?:>.*\n)+)(?:Title: "|This is the routine )(\w+)', re.MULTILINE)
 PADDING_LINE = "  // Pass on what the result has, and leave every decision to the model that has called this.\n"
-BUILT_IN_CHECK = ROOT / "node/src/learning/screening/check.txt"
+BUILT_IN_CHECK = ROOT / "node/safety-checks/src/check.txt"
 
 
 def all_marks() -> Iterator[str]:

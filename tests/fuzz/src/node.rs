@@ -1,18 +1,13 @@
-//! What reads tickets, files, settings and what models answer in `folklore-node`.
+//! What reads tickets, files, settings and what models answer in the crates below `node/`.
 
 use std::ops::ControlFlow;
 
+use folklore_api::Ticket;
+use folklore_config::{InductionOptions, NetworkSettings, UpOptions};
+use folklore_embedding::EmbedderOptions;
 use folklore_formats::{Item, ReadOptions, outcomes::Outcomes};
+use folklore_model_jobs::answer;
 use folklore_net::Address;
-use folklore_node::{
-    api::ticket::Ticket,
-    config::{
-        induction::InductionOptions,
-        settings::{NetworkSettings, UpOptions},
-    },
-    embedding::EmbedderOptions,
-    learning::induction::answer,
-};
 
 /// A function that takes any bytes, and its name.
 pub type Target = (&'static str, fn(&[u8]));

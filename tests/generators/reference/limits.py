@@ -9,8 +9,9 @@ from .markdown import NOTICE
 from .program import ROOT
 
 TEMPLATE = Path(__file__).with_name("limits.template")
-# `{FILE: EXPRESSION}`. FILE has no suffix, and is below node/src unless it begins with a slash.
-PLACEHOLDER = re.compile(r"\{(?P<file>[\w/]+): (?P<expression>[^{}]+)\}")
+# `{FILE: EXPRESSION}`. FILE has no suffix. `recall/compact` is node/recall/src/compact.rs, and a path that
+# begins with a slash is from the root.
+PLACEHOLDER = re.compile(r"\{(?P<file>[\w/-]+): (?P<expression>[^{}]+)\}")
 OPERATORS = {
     ast.Add: operator.add,
     ast.Sub: operator.sub,
@@ -81,7 +82,7 @@ def size(count: float) -> str:
 
 def fill(placeholder: re.Match[str]) -> str:
     file = placeholder["file"]
-    path = ROOT / (f"{file[1:]}.rs" if file.startswith("/") else f"node/src/{file}.rs")
+    path = ROOT / (f"{file[1:]}.rs" if file.startswith("/") else f"node/{file.replace('/', '/src/', 1)}.rs")
     try:
         return Constants(path.read_text(encoding="utf-8")).text(placeholder["expression"])
     except (OSError, KeyError, ValueError, SyntaxError) as error:

@@ -13,7 +13,7 @@ from .servers import WRITER
 
 TIMEOUT = 120
 TEAM_FILE = ".folklore-team.toml"
-# A debug build reads these factors in node/src/timing.rs.
+# A debug build reads these factors in node/pacing/src/timing.rs.
 LONG_DEADLINES = {"FOLKLORE_TEST_WAIT_FACTOR": "25", "FOLKLORE_TEST_LIMIT_FACTOR": "25"}
 SPEEDUP = 4
 

@@ -23,7 +23,7 @@ from .machine import Machine
 from .servers import READER, GitServer
 
 REPOSITORY = "acme/shop.git"
-WORDS = (Path(__file__).parents[3] / "node/src/privacy/sanitize/common_words.txt").read_text().split()
+WORDS = (Path(__file__).parents[3] / "node/privacy/src/sanitize/common_words.txt").read_text().split()
 ROUNDS = 5
 MEMBERS = 20
 PUSHES = 20_000

@@ -202,7 +202,7 @@ fn every_file_of_a_well_used_home_is_listed_and_a_backup_restores_them() {
     let machine = &used.machine;
     let home = machine.node.data();
     let unlisted = || machine.node.json(["backup", "--list"])["unlisted"].take();
-    assert_eq!(unlisted(), json!([]), "add a row to node/src/config/home/files.rs");
+    assert_eq!(unlisted(), json!([]), "add a row to node/config/src/home/files.rs");
 
     let strangers = ["episodes/new-counts.json", "new-folder/file", "new-setting.json"];
     strangers.iter().for_each(|name| write(&home.join(name), "{}"));

@@ -1,11 +1,10 @@
 //! What to tell a person whose nodes cannot reach each other.
 
+use folklore_banks::PeerView;
 use folklore_net::{Address, Scope};
 
-use crate::banks::engine::PeerView;
-
 /// The two ways to sync that need no connection between members' machines.
-pub(crate) const REMEDY: &str = "To sync through a repository's git remote instead, run 'folklore team init' in a \
+pub const REMEDY: &str = "To sync through a repository's git remote instead, run 'folklore team init' in a \
     checkout. Or keep one member always on at a public address: 'folklore service install --listen 0.0.0.0:4001'";
 
 const FLEET_REMEDY: &str = "One site of the fleet must be in reach of the others: run 'folklore fleet set --address \
@@ -21,7 +20,7 @@ fn widest_scope(addresses: impl IntoIterator<Item = impl AsRef<str>>) -> Option<
 }
 
 /// Where `addresses` work, unless one works from anywhere. `None` also if there is none.
-pub(crate) fn limitation(addresses: impl IntoIterator<Item = impl AsRef<str>>) -> Option<&'static str> {
+pub fn limitation(addresses: impl IntoIterator<Item = impl AsRef<str>>) -> Option<&'static str> {
     match widest_scope(addresses)? {
         Scope::Loopback => Some("only loopback addresses, which cannot work from another machine"),
         Scope::Private => Some("only private addresses, which work only on the same network or VPN"),

@@ -1,10 +1,11 @@
 //! Warns before this node's quota in a bank, or its disk, is used up.
 
+use folklore_api::Check;
+use folklore_formats::brief;
 use folklore_os::file::free_space;
 use folklore_protocol::{BankId, Voice};
 
 use super::Admin;
-use crate::{api::Check, privacy::sanitize::brief};
 
 /// The alert rules in `deploy/monitoring` have the same thresholds as the two warnings.
 const QUOTA_WARNING_PERCENT: u64 = 60;

@@ -2,7 +2,14 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use folklore_api::{self as api, ApiResult, BankState, Check, MemberState, NatKind};
+use folklore_banks::Snapshot;
+use folklore_config::RAISED_BY;
+use folklore_formats::brief;
+use folklore_ingest::SharedRule;
 use folklore_net::DialError;
+use folklore_privacy::redacted;
+use folklore_sharing::{Upgrades, guest_quota};
 use folklore_store::{
     search::index::dense::SpaceOnDisk,
     storage::{bank::BankInfo, runs::log::MAX_OPEN_RUNS},
@@ -12,14 +19,6 @@ use super::{
     Admin,
     advice::{limitation, remedy},
     fleet, recovery, secrets, shards,
-};
-use crate::{
-    api::{self, ApiResult, BankState, Check, MemberState, NatKind},
-    banks::engine::Snapshot,
-    config::settings::RAISED_BY,
-    learning::ingest::SharedRule,
-    privacy::sanitize::{brief, redacted},
-    sharing::{guest_quota, teams::Upgrades},
 };
 
 /// The rules from prompts that the report quotes. The rest are only counted.

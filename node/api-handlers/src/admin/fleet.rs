@@ -2,19 +2,12 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
+use folklore_api::{MemberHealth, MemberState, TimeMs};
+use folklore_banks::{BankPresence, Members, Observations, Snapshot, to_author};
+use folklore_pacing::timing;
+use folklore_privacy::redacted;
 use folklore_protocol::{AuthorId, Availability, Contact, MemberPresence, Profile, Time};
-
-use crate::{
-    api::{MemberHealth, MemberState, TimeMs},
-    banks::{
-        engine::{BankPresence, Observations, Snapshot},
-        members::Members,
-        views::to_author,
-    },
-    privacy::sanitize::redacted,
-    sharing::mailbox::MailboxReport,
-    timing,
-};
+use folklore_sharing::MailboxReport;
 
 /// A lost member counts as away for this long, because nodes replace failed links within seconds.
 const GRACE: Duration = Duration::from_secs(10);

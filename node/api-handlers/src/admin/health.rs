@@ -2,22 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use folklore_api::{ApiResult, BankHealth, BankState, MemberHealth, MemberState, NetworkHealth, PeerHealth, TimeMs};
+use folklore_banks::{Members, Snapshot, local_bank::is_local, route_info, wait};
 use folklore_protocol::{AuthorId, Availability, Contact, Time};
+use folklore_sharing::MailboxReport;
 
 use super::{
     Admin,
     advice::{self, advice_when_cut_off},
     fleet::{self, Fleet},
-};
-use crate::{
-    api::{ApiResult, BankHealth, BankState, MemberHealth, MemberState, NetworkHealth, PeerHealth, TimeMs},
-    banks::{
-        blocking::wait,
-        engine::{Snapshot, local_bank::is_local},
-        members::Members,
-        peers::route_info,
-    },
-    sharing::mailbox::MailboxReport,
 };
 
 /// Two rounds of anti-entropy, with their jitter.
@@ -27,7 +20,7 @@ const BEHIND_SECONDS: u64 = 300;
 const SHARD_REMEDY: &str = "Start or replace the shard's holders";
 
 impl Admin {
-    pub fn health(&self) -> ApiResult<NetworkHealth> {
+    pub(crate) fn health(&self) -> ApiResult<NetworkHealth> {
         self.health_at(&self.snapshot()?)
     }
 

@@ -1,13 +1,11 @@
 //! Judges whether the node keeps up with its agents. `doctor`, the metrics and `/v1/health` all report this one result.
 
+use folklore_api::{ApiResult, Check, Incidents, LoadHealth, NetworkHealth, TimeMs};
+use folklore_config::FLEET_WINDOW;
+use folklore_events::{DropCause, Losses, Spool};
 use folklore_store::storage::jobs::MAX_JOBS;
 
 use super::Admin;
-use crate::{
-    api::{ApiResult, Check, Incidents, LoadHealth, NetworkHealth, TimeMs},
-    config::induction::FLEET_WINDOW,
-    conversations::{DropCause, Losses, Spool},
-};
 
 /// A reply is late now and then on any machine, and the next call makes up for it.
 const TOLERATED_MISSED_BRIEFINGS: u64 = 2;
@@ -99,7 +97,7 @@ impl Admin {
 }
 
 /// The checks that need no daemon. Each is reported only if it has something to count.
-pub(crate) fn check_losses(losses: &Losses) -> Vec<Check> {
+pub fn check_losses(losses: &Losses) -> Vec<Check> {
     check_drops(losses).into_iter().chain(check_briefings(losses.missed_briefings())).collect()
 }
 

@@ -1,13 +1,11 @@
 //! Tells `review` and `doctor` which rules are still missing after the loss of one of their runs.
 
+use folklore_api::{self as api, ApiResult, Check};
+use folklore_banks::SiteNames;
 use folklore_protocol::AuthorId;
 
 use super::Admin;
-use crate::{
-    api::{self, ApiResult, Check},
-    banks::names::SiteNames,
-    memory::relearning::Relearning,
-};
+use crate::relearning::Relearning;
 
 impl Admin {
     /// Leaves out the banks that miss none.

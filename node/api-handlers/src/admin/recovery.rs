@@ -2,10 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use folklore_banks::Snapshot;
 use folklore_protocol::BankId;
 use folklore_store::storage::bank::Store;
-
-use crate::banks::engine::Snapshot;
 
 /// Recovery messages from startup. Empty after a clean start.
 #[derive(Debug, Clone, Default)]

@@ -2,16 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_api::{self as api, ApiResult, BankHealth, MemberState, SiteBacklog};
+use folklore_banks::SiteNames;
+use folklore_ingest::WaitingBanks;
 use folklore_protocol::{AuthorId, BankId};
+use folklore_stats::{MAX_BANK_LABELS, QueueSample, ReviewSample, bank_label};
 use folklore_store::storage::bank::BankInfo;
 
 use super::Admin;
-use crate::{
-    api::{self, ApiResult, BankHealth, MemberState, SiteBacklog},
-    banks::names::SiteNames,
-    learning::ingest::WaitingBanks,
-    stats::metrics::{MAX_BANK_LABELS, QueueSample, ReviewSample, bank_label},
-};
 
 impl Admin {
     /// `unstored` has this node's waiting lessons. A caller who may not read them gets their number instead.

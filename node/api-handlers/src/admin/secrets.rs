@@ -6,23 +6,20 @@ use std::{
     path::Path,
 };
 
+use folklore_api::{ApiResult, Check};
+use folklore_banks::archive;
 use folklore_fixes::step::StepKind;
+use folklore_privacy::{PrivacyReason, SUPPLIED_VALUE, is_automatic, mask_prompt, mask_step, private_values_of};
 use folklore_protocol::{Claim, Lesson};
+use folklore_run_log::{id_at, is_open_recorded_run};
 use folklore_store::{
     lesson_class::{Classified, without_case_marker},
     redact::{Allow, Class, Classes, RULES_VERSION, redact},
     run::{Run, Step, digest_hex},
     storage::{bank::Store, runs::log::RunError},
 };
+use folklore_workspace::notes;
 use serde_json::Value;
-
-use crate::{
-    api::{ApiResult, Check},
-    banks::archive,
-    learning::run_log,
-    privacy::sanitize::{PrivacyReason, SUPPLIED_VALUE, is_automatic, mask_prompt, mask_step, private_values_of},
-    workspace::notes,
-};
 
 /// Locations listed in the report; the rest are only counted.
 const MAX_NAMED: usize = 20;
@@ -100,7 +97,7 @@ impl Audit {
                 read_turns(&line, &mut texts, &mut supplied);
             }
             let file = entry.path().strip_prefix(home).unwrap_or(entry.path());
-            if run_log::id_at(file).is_some_and(run_log::is_open_recorded_run) {
+            if id_at(file).is_some_and(is_open_recorded_run) {
                 // Its scripts' calls may keep personal data, as its steps may.
                 let location = || format!("run under way {}", file.display());
                 self.scan_for(Classes::CREDENTIAL, &location, texts.iter().map(String::as_str), []);

@@ -1,17 +1,12 @@
 //! Counts the copies of each shard, for `doctor`, the metrics and `/v1/health`.
 
+use folklore_api::{ApiResult, BankHealth, Check, MemberState, ShardHealth};
+use folklore_banks::{describe_gap, restore_remedy, wait};
+use folklore_formats::brief;
 use folklore_store::storage::bank::BankInfo;
 use futures::future::join_all;
 
 use super::Admin;
-use crate::{
-    api::{ApiResult, BankHealth, Check, MemberState, ShardHealth},
-    banks::{
-        blocking::wait,
-        completeness::{describe_gap, restore_remedy},
-    },
-    privacy::sanitize::brief,
-};
 
 /// A node looks for no more holders than this of a shard that it only queries.
 const MAX_COUNTED_ELSEWHERE: u64 = 3;

@@ -4,18 +4,13 @@
 
 use std::{io::Write, path::Path};
 
+use folklore_api::{self as api, Check};
+use folklore_banks::{Snapshot, verify_files};
+use folklore_config::{DamagedFile, Home, StoreKind, files};
 use folklore_os::file::free_space;
 use folklore_store::storage::bank::{self, VerifyProgress, VerifyReport};
 
 use super::Admin;
-use crate::{
-    api::{self, Check},
-    banks::{engine::Snapshot, threads},
-    config::home::{
-        DamagedFile, Home,
-        files::{self, StoreKind},
-    },
-};
 
 /// The damaged files of one store that a report names. The rest are only counted.
 const MAX_NAMED: usize = 50;
@@ -91,7 +86,7 @@ impl Admin {
 }
 
 /// Like [`Admin::check_stores`], for a home without a daemon, even one that no daemon can open. The caller locks it.
-pub(crate) fn check_closed_stores(home: &Home, verify: bool, mut progress: impl FnMut(VerifyProgress)) -> Vec<Check> {
+pub fn check_closed_stores(home: &Home, verify: bool, mut progress: impl FnMut(VerifyProgress)) -> Vec<Check> {
     let mut checks = Vec::new();
     for store in files::stores() {
         match store {
@@ -101,7 +96,7 @@ pub(crate) fn check_closed_stores(home: &Home, verify: bool, mut progress: impl 
                 check.detail.insert_str(0, "read from the files, since no daemon runs; nothing was changed: ");
                 checks.push(check);
             }
-            StoreKind::Threads if verify => checks.extend(check_threads(threads::verify_files(home.dir()), verify)),
+            StoreKind::Threads if verify => checks.extend(check_threads(verify_files(home.dir()), verify)),
             StoreKind::Database | StoreKind::Threads => {}
             // A start verifies them, and rebuilds what is damaged.
             StoreKind::Indexes => {}

@@ -1,17 +1,15 @@
 //! Describes a request of an SDK, MCP or the command line to the advisor as a situation, which may get examples.
 
+use folklore_api::{ApiResult, ContextRequest, ContextResponse, UpcomingRun};
 use folklore_fixes::step::message_words;
+use folklore_privacy::PromptAndTools;
+use folklore_recall::ExampleRequest;
+use folklore_run_lifecycle::Advisor;
+use folklore_run_log::LiveRun;
 use folklore_store::{example::Situation, run::Step, storage::runs::log::RunInfo};
 
 use super::Contexts;
-use crate::{
-    advisor::Advisor,
-    api::{ApiResult, ContextRequest, ContextResponse, UpcomingRun},
-    learning::live_run::LiveRun,
-    memory::runs::to_run,
-    privacy::sanitize::PromptAndTools,
-    recall::examples::ExampleRequest,
-};
+use crate::runs::to_run;
 
 /// The event of all requests for a run that has not begun.
 const UPCOMING: &str = "upcoming";

@@ -1,15 +1,13 @@
 //! The wording of a cure: a task for an agent, and a line for AGENTS.md. See `docs/guides/managing.md#cure-an-error`.
 
+use folklore_api::{Cure, ErrorExample, KnownFix, short_id};
 use folklore_fixes::causes_in;
+use folklore_privacy::{redacted, without_markers};
 use folklore_protocol::Lesson;
+use folklore_recall::{self as recall, Danger, compact};
 use folklore_store::run::{clean, one_line};
 
-use crate::{
-    api::{Cure, ErrorExample, KnownFix, short_id},
-    memory::agents_md::{advice, agents_md_line},
-    privacy::sanitize::{redacted, without_markers},
-    recall::{self, Danger, compact},
-};
+use crate::agents_md::{advice, agents_md_line};
 
 const GOAL: &str = "Agents that work in this repository keep running into the problem below. Remove its cause from the \
                     repository, so that the next agent does not meet it.";
@@ -25,7 +23,7 @@ dependency. If a check is only doing its job, make it easier to satisfy or let i
 const FULLWIDTH_AT: char = '\u{ff20}';
 
 /// `error` is a line or a command's whole output. The caller has checked that agents may be given `lesson`.
-pub(crate) fn write_cure(error: &str, count: u64, example: Option<&ErrorExample>, lesson: Option<&Lesson>) -> Cure {
+pub fn write_cure(error: &str, count: u64, example: Option<&ErrorExample>, lesson: Option<&Lesson>) -> Cure {
     let error = error_line(error);
     let view = lesson.map(|it| (it.id().to_string(), recall::redacted(it)));
     let frequency = if count > 1 { format!(", met at least {count} times") } else { String::new() };

@@ -2,13 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_api::ApiResult;
+use folklore_banks::{Banks, Members, SiteNames, local_bank, wait};
 use folklore_protocol::{LessonId, Status};
 use folklore_store::storage::bank::BankInfo;
-
-use crate::{
-    api::ApiResult,
-    banks::{blocking::wait, engine::local_bank, members::Members, names::SiteNames, service::Banks},
-};
 
 const OWN_RUNS: &str = "other sites keep their own runs, so repeat this at";
 const AWAY: &str = "sites that are not connected keep examples and lessons until they sync";

@@ -5,27 +5,27 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_api::{ApiError, ApiResult};
+use folklore_config::private_files::{self, DAEMON_LOG, HOOKS_DIR};
+use folklore_event_handlers::{Conversations, RECEIPTS_DIR, TRACES_DIR};
+use folklore_events::{NameHash, standby_files::STANDBY_DIR};
+use folklore_ingest::{
+    import_history::DIR as IMPORTS_DIR,
+    questions,
+    waiting::{DIR as WAITING_DIR, DISCARDED_DIR},
+};
+use folklore_precedents as precedents;
+use folklore_run_log::{DIR, episodes, id_at, is_annotation, is_open_recorded_run};
+use folklore_stats::usage;
+use folklore_store::integrity;
+use folklore_writer::{case_log::DIR as CASES_DIR, queue::DIR as INPUTS_DIR};
 use serde_json::Value;
 
 use super::{phrase::Phrase, queues};
 use crate::{
-    api::{ApiError, ApiResult},
-    config::private_files::{self, DAEMON_LOG, HOOKS_DIR},
-    conversations::{Conversations, RECEIPTS_DIR, TRACES_DIR, run_names::NameHash, standby_files::STANDBY_DIR},
-    integrity,
-    learning::{
-        episodes,
-        ingest::{DISCARDED_DIR, IMPORTS_DIR, WAITING_DIR},
-        questions, run_log,
-        writer::{CASES_DIR, INPUTS_DIR},
-    },
-    memory::{
-        Services,
-        grades::{EVALUATIONS_DIR, OUTBOX_DIR},
-        history::Selection,
-    },
-    precedents,
-    stats::usage,
+    Services,
+    grades::{EVALUATIONS_DIR, OUTBOX_DIR},
+    history::Selection,
 };
 
 const SEARCHED: [&str; 5] = [HOOKS_DIR, episodes::DIR, IMPORTS_DIR, usage::FILE, DAEMON_LOG];
@@ -52,7 +52,7 @@ pub(super) fn holding(home: &Path, phrase: &Phrase) -> ApiResult<Vec<PathBuf>> {
         };
         let name = path.strip_prefix(home).unwrap_or(&path);
         // An open run is searched with its steps in the bank.
-        if queues::contains(name) || run_log::id_at(name).is_some_and(run_log::is_open_recorded_run) {
+        if queues::contains(name) || id_at(name).is_some_and(is_open_recorded_run) {
             continue;
         }
         let bytes = private_files::read(&path)?.unwrap_or_default();
@@ -66,20 +66,17 @@ pub(super) fn holding(home: &Path, phrase: &Phrase) -> ApiResult<Vec<PathBuf>> {
 /// The id of the conversation whose file is at `path`, if its own entries have the phrase. A tool's definition in its
 /// case is no reason to erase the conversation.
 pub(super) fn conversation_with<'p>(home: &Path, path: &'p Path, phrase: &Phrase) -> ApiResult<Option<&'p str>> {
-    let Some(id) = run_log::id_at(path) else { return Ok(None) };
+    let Some(id) = id_at(path) else { return Ok(None) };
     let content = private_files::read(&home.join(path))?.unwrap_or_default();
-    let mut entries = integrity::lines(&content).filter(|line| !run_log::is_annotation(line));
+    let mut entries = integrity::lines(&content).filter(|line| !is_annotation(line));
     // A file that was renamed meanwhile is gone from this path.
     let has_phrase = content.is_empty() || entries.any(|line| phrase.is_in_line(&String::from_utf8_lossy(line)));
     Ok(if has_phrase { Some(id) } else { None })
 }
 
 pub(super) fn kind(path: &Path) -> &'static str {
-    let mut kinds = DELETED.into_iter().chain([
-        (RECEIPTS_DIR, "receipts"),
-        (TRACES_DIR, "trace"),
-        (run_log::DIR, "case or corrections"),
-    ]);
+    let mut kinds =
+        DELETED.into_iter().chain([(RECEIPTS_DIR, "receipts"), (TRACES_DIR, "trace"), (DIR, "case or corrections")]);
     kinds.find(|(dir, _)| path.starts_with(dir)).map_or("file", |(_, kind)| kind)
 }
 
@@ -90,7 +87,7 @@ pub(super) fn erase(services: &Services, phrase: &Phrase) -> ApiResult<Vec<Strin
     let mut doomed = Vec::new();
     let mut left = Vec::new();
     for path in holding(home, phrase)? {
-        if let Some(id) = run_log::id_at(&path) {
+        if let Some(id) = id_at(&path) {
             services.lesson_writer.erase_annotations_with(id, |line| phrase.is_in_line(line))?;
             if !services.lesson_writer.run_log().text(id)?.lines().any(|line| phrase.is_in_line(line)) {
                 continue;
@@ -98,7 +95,7 @@ pub(super) fn erase(services: &Services, phrase: &Phrase) -> ApiResult<Vec<Strin
         }
         if path.starts_with(CASES_DIR) {
             services.lesson_writer.erase_imported_with(&home.join(path), |line| phrase.is_in_line(line))?;
-        } else if path.starts_with(precedents::DIR) {
+        } else if path.starts_with(precedents::log::DIR) {
             services.ingest.library().precedents.erase_words(&home.join(path), |line| phrase.is_in_line(line))?;
         } else if path == Path::new(DAEMON_LOG) {
             blank_lines_with(&home.join(path), phrase)?;

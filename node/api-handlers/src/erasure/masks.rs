@@ -8,6 +8,7 @@ use std::{
     collections::{BTreeSet, HashMap},
 };
 
+use folklore_privacy::{RecentValues, find as find_markers, markers_of, mask_prompt, placeholder, redacted};
 use folklore_protocol::Lesson;
 use folklore_store::{
     example::{Example, Hidden},
@@ -15,7 +16,6 @@ use folklore_store::{
 };
 
 use super::escapes;
-use crate::privacy::sanitize::{RecentValues, find_markers, markers_of, mask_prompt, placeholder, redacted};
 
 /// The most words and punctuation marks of a value within a longer phrase. It keeps the number of parts linear.
 const MAX_VALUE_TOKENS: usize = 32;

@@ -2,16 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_banks::{Banks, stored_names};
+use folklore_event_handlers::Conversations;
+use folklore_events::NameHash;
 use folklore_protocol::BankId;
+use folklore_run_log::{is_clients_name, names_of};
+use folklore_scope::Environment;
+use folklore_sharing::run_name_hash;
 
-use crate::{
-    banks::{service::Banks, stored_names},
-    conversations::{Conversations, run_names::NameHash},
-    environment::Environment,
-    learning::run_log::names::{is_clients_name, names_of},
-    memory::history::Selection,
-    sharing::transfer::erasures::run_name_hash,
-};
+use crate::history::Selection;
 
 /// The [hashes](run_name_hash) of every name that a grader may know the selected runs by, and of the `given` names.
 pub(super) fn hashes(

@@ -6,17 +6,15 @@ use std::{
     sync::LazyLock,
 };
 
+use folklore_api::{ApiError, ApiResult, single_spaced};
+use folklore_privacy::RecentValues;
+use folklore_sharing::Fingerprint;
 use folklore_store::phrases::fold;
 use regex::Regex;
 use serde::Serialize;
 use serde_json::Value;
 
 use super::{escapes, masks::Masks};
-use crate::{
-    api::{ApiError, ApiResult, text::single_spaced},
-    privacy::sanitize::RecentValues,
-    sharing::transfer::erasures::Fingerprint,
-};
 
 const MAX_BYTES: usize = 1024;
 /// Fewer letters and digits occur within many unrelated words.

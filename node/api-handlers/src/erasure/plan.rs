@@ -1,18 +1,13 @@
 //! Erases what a request has selected, in an order that lets an interrupted erasure be repeated.
 
+use folklore_api::{ApiResult, ErasureReport};
+use folklore_banks::archive;
+use folklore_event_handlers::Conversations;
 use folklore_protocol::rulebook::Loss;
+use folklore_sharing::{ErasedLessons, Erasure, ErasureLog, cannot, session_hash};
 
 use super::{files, phrase::Phrase, queues::Queues, rules, search::Found};
-use crate::{
-    api::{ApiResult, ErasureReport},
-    banks::archive,
-    conversations::Conversations,
-    memory::{Services, erasure_notice::leave_with_fleet},
-    sharing::transfer::{
-        cannot,
-        erasures::{ErasedLessons, Erasure, ErasureLog, session_hash},
-    },
-};
+use crate::{Services, erasure_notice::leave_with_fleet};
 
 pub(super) struct Plan {
     pub found: Found,

@@ -9,16 +9,15 @@ use std::{
     time::UNIX_EPOCH,
 };
 
+use folklore_api::{ApiError, ApiResult, TimeMs};
+use folklore_config::private_files::{self as files, HOOKS_DIR};
+use folklore_event_handlers::Gateways;
+use folklore_events::run_name;
 use folklore_os::file;
 use serde_json::Value;
 use walkdir::WalkDir;
 
 use super::phrase::Phrase;
-use crate::{
-    api::{ApiError, ApiResult, TimeMs},
-    config::private_files::{self as files, HOOKS_DIR},
-    conversations::{gateways::Gateways, run_names::run_name},
-};
 
 /// Begins the name of a folder of queues. A running gateway has the queue `NUMBER` in it, and locks `NUMBER.lock`.
 const GATEWAYS: &str = "gateway-";

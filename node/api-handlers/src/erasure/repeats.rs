@@ -4,7 +4,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::{api::ErasureRequest, banks::service::Banks};
+use folklore_api::ErasureRequest;
+use folklore_banks::Banks;
 
 /// The hashes of the latest requests, newest first. A run's name may be a customer's, so no name is stored.
 const SETTING: &str = "erasure-requests";

@@ -2,7 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use folklore_api::{ApiError, ApiResult, ErasureReport};
+use folklore_banks::archive;
+use folklore_event_handlers::Conversations;
+use folklore_ingest::SourceId;
 use folklore_protocol::Outcome;
+use folklore_sharing::{Due, Erasure, ErasureLog, backup, cannot, session_hash, state_hash};
 
 use super::{
     phrase::Phrase,
@@ -10,20 +15,10 @@ use super::{
     queues::{self, Queues},
     search::{self, Found},
 };
-use crate::{
-    api::{ApiError, ApiResult, ErasureReport},
-    banks::archive,
-    conversations::Conversations,
-    learning::ingest::SourceId,
-    memory::{Services, history::Selection},
-    sharing::transfer::{
-        backup, cannot,
-        erasures::{Due, Erasure, ErasureLog, session_hash, state_hash},
-    },
-};
+use crate::{Services, history::Selection};
 
 /// Call this before the daemon takes requests or starts jobs. After a crash, the next start does it again.
-pub(crate) fn repeat_erasures(services: &Services, conversations: &Conversations) -> ApiResult<()> {
+pub fn repeat_erasures(services: &Services, conversations: &Conversations) -> ApiResult<()> {
     let home = services.banks.home.dir();
     backup::delete_staging(home).map_err(cannot("delete what an interrupted restore has left"))?;
     let log = ErasureLog::of(home);

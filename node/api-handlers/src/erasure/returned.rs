@@ -2,31 +2,28 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
+use folklore_api::{ApiResult, TimeMs};
+use folklore_banks::{ErasedId, ErasedRuns};
+use folklore_event_handlers::Conversations;
+use folklore_ingest::SourceId;
+use folklore_pacing::{Pacer, timing};
+use folklore_sharing::{Due, Erasure, ErasureLog};
 use tokio_util::sync::CancellationToken;
 
 use super::restored;
-use crate::{
-    activity::Pacer,
-    api::{ApiResult, TimeMs},
-    banks::erased_runs::{ErasedId, ErasedRuns},
-    conversations::Conversations,
-    learning::ingest::SourceId,
-    memory::{Memory, Services, erasure_notice::done_mark},
-    sharing::transfer::erasures::{Due, Erasure, ErasureLog},
-    timing,
-};
+use crate::{Memory, Services, erasure_notice::done_mark};
 
 const ROUND_INTERVAL: Duration = Duration::from_secs(1);
 const IDLE_INTERVAL: Duration = Duration::from_secs(600);
 
 impl Memory {
     /// Runs until `stop` is cancelled.
-    pub(crate) async fn follow_own_erasures(self, conversations: Arc<Conversations>, stop: CancellationToken) {
+    pub async fn follow_own_erasures(self, conversations: Arc<Conversations>, stop: CancellationToken) {
         let mut pacer = Pacer::new(timing::interval(ROUND_INTERVAL));
         let mut was_failing = false;
         while stop.run_until_cancelled(pacer.next_round(IDLE_INTERVAL)).await.is_some() {
             let conversations = conversations.clone();
-            let result = self.0.pool.run(&self.0, move |services| erase_returned(services, &conversations)).await;
+            let result = self.blocking(move |services| erase_returned(services, &conversations)).await;
             if !was_failing && let Err(error) = &result {
                 tracing::warn!(%error, "cannot yet erase again what this site had erased after its restored backup");
             }

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use folklore_ingest::Ingest;
 use folklore_protocol::{BankId, LessonId, rulebook::Rulebook};
-
-use crate::learning::ingest::Ingest;
 
 type Lessons = BTreeSet<LessonId>;
 

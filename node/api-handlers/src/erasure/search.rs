@@ -2,25 +2,21 @@
 
 use std::{collections::BTreeSet, path::PathBuf};
 
+use folklore_api::ApiResult;
+use folklore_banks::{Banks, LoadError, archive};
+use folklore_event_handlers::Conversations;
+use folklore_ingest::SourceId;
+use folklore_precedents::{self as precedents, pooled};
 use folklore_protocol::{Lesson, LessonId};
 use folklore_store::{
     lesson_class::without_case_marker,
     run::digest_hex,
     storage::runs::log::{RunError, RunInfo},
 };
+use folklore_writer::case_log::DIR as CASES_DIR;
 
 use super::{files, phrase::Phrase, queues::Message};
-use crate::{
-    api::ApiResult,
-    banks::{
-        archive::{self, LoadError},
-        service::Banks,
-    },
-    conversations::Conversations,
-    learning::{ingest::SourceId, writer::CASES_DIR},
-    memory::{Services, history::Selection, threads::FoundThread},
-    precedents::{self, pooled},
-};
+use crate::{Services, history::Selection, threads::FoundThread};
 
 #[derive(Default)]
 pub(super) struct Found {
@@ -96,7 +92,7 @@ pub(super) fn find_runs(services: &Services, conversations: &Conversations, phra
     }
     add_finished_runs(services, phrase, &mut found)?;
     add_imported_cases(services, phrase, &mut found)?;
-    for path in Vec::from_iter(found.files.extract_if(.., |path| path.starts_with(precedents::DIR))) {
+    for path in Vec::from_iter(found.files.extract_if(.., |path| path.starts_with(precedents::log::DIR))) {
         let file = banks.home.dir().join(&path);
         let cases = services.ingest.library().precedents.with_words(&file, |line| phrase.is_in_line(line))?;
         if cases.is_empty() {

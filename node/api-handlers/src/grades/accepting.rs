@@ -1,5 +1,10 @@
 //! Decides what becomes of a grade for a name while its sender waits: it is delivered, kept for later, or refused.
 
+use folklore_api::{ApiError, ApiResult, EndResponse, ErrorCode, GRADE_WAITS, Graded, InBank, NoLesson, TimeMs};
+use folklore_banks::RunQuery;
+use folklore_formats::brief;
+use folklore_pacing::timing;
+use folklore_privacy::redacted;
 use folklore_protocol::Outcome;
 
 use super::{
@@ -9,12 +14,6 @@ use super::{
     outbox::{Address, KeptGrade},
     sending::Undelivered,
     whole_run::SHORT_SEARCH,
-};
-use crate::{
-    api::{ApiError, ApiResult, EndResponse, ErrorCode, GRADE_WAITS, Graded, InBank, NoLesson, TimeMs},
-    banks::grade_questions::RunQuery,
-    privacy::sanitize::{brief, redacted},
-    timing,
 };
 
 const BEHIND_EARLIER: &str = "an earlier grade for this name must be delivered first";

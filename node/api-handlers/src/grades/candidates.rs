@@ -6,19 +6,13 @@
 
 use std::time::Duration;
 
+use folklore_api::{ApiResult, Grade, SEVERAL_RUNS, TimeMs};
+use folklore_banks::{GradeQuestion, MAX_NAMESAKES, Namesakes, NamesakesQuery, RunQuery, RunQuestion, decode_reply};
+use folklore_events::NameHash;
 use futures::future::try_join_all;
 
 use super::{Grades, sending::Missing};
-use crate::{
-    api::{ApiResult, Grade, SEVERAL_RUNS, TimeMs},
-    banks::{
-        engine::decode_reply,
-        grade_questions::{GradeQuestion, MAX_NAMESAKES, Namesakes, NamesakesQuery, RunQuery},
-        run_questions::RunQuestion,
-    },
-    conversations::run_names::NameHash,
-    memory::run_names::Asker,
-};
+use crate::run_names::Asker;
 
 /// Another member's run of the same name is an earlier run if it has been idle for this much longer.
 pub(super) const MAX_PAUSE_MS: u64 = 30 * 60 * 1_000;

@@ -8,9 +8,9 @@ use aws_lc_rs::{
     agreement::{self, PrivateKey, UnparsedPublicKey, X25519},
     error::Unspecified,
 };
+use folklore_api::ApiError;
+use folklore_banks::ExchangeKey;
 use folklore_protocol::{AuthorId, Keypair, Signature, verify};
-
-use crate::{api::ApiError, banks::grade_questions::ExchangeKey};
 
 const SIGNING_DOMAIN: &[u8] = b"folklore grade v1\0";
 const KEY_CONTEXT: &str = "folklore 2026 grade key v1";

@@ -8,30 +8,31 @@ use std::{
     time::Duration,
 };
 
+use folklore_api::{self as api, ApiError, ApiResult, ErrorCode, Grade, TimeMs};
+use folklore_banks::{RunQuery, View};
+use folklore_config::private_files::{self as files, FileError};
+use folklore_events::{DropCause, Losses, digest};
 use folklore_formats::{
+    brief,
     otlp::{Evaluation, Export},
     outcomes::MAX_CORRECTION_BYTES,
 };
+use folklore_pacing::{activity, timing};
+use folklore_privacy::redacted;
 use folklore_protocol::BankId;
-use folklore_store::run::{clean, elide};
+use folklore_run_log::{EvaluatorVerdict, Verdicts};
+use folklore_scope::Environment;
+use folklore_store::{
+    integrity,
+    run::{clean, elide},
+};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::{sync::Notify, time::Instant};
 
 use super::{Grades, Submission, sending::Undelivered};
-use crate::{
-    activity,
-    api::{self, ApiError, ApiResult, ErrorCode, Grade, TimeMs},
-    banks::{grade_questions::RunQuery, visibility::View},
-    config::private_files::{self as files, FileError},
-    conversations::{DropCause, EvaluatorVerdict, Losses, Verdicts, digest},
-    environment::Environment,
-    integrity,
-    privacy::sanitize::{brief, redacted},
-    timing,
-};
 
-pub(in crate::memory) const EVALUATIONS_DIR: &str = "hooks/evaluations";
+pub(crate) const EVALUATIONS_DIR: &str = "hooks/evaluations";
 const MAX_QUEUED: usize = 16_384;
 /// The shortest wait before an attempt. An SDK sends its batches of spans every 5 s.
 const MIN_DELAY: Duration = Duration::from_secs(6);
@@ -67,7 +68,7 @@ impl Queued {
 }
 
 /// A directory with a file for each [`Queued`].
-pub(in crate::memory) struct EvaluationQueue {
+pub(crate) struct EvaluationQueue {
     dir: PathBuf,
     /// The time of each file's next attempt, and its name.
     schedule: Mutex<BTreeSet<(Instant, String)>>,

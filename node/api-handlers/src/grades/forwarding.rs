@@ -4,6 +4,9 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
+use folklore_api::{self as api, ApiResult, DeliveryState, ErrorCode, Graded, SEVERAL_RUNS, TimeMs};
+use folklore_events::{DropCause, Losses};
+use folklore_pacing::{Pacer, activity, timing};
 use folklore_protocol::{AuthorId, Contact};
 use tokio::time::Instant;
 
@@ -12,12 +15,6 @@ use super::{
     candidates::{Candidates, Inquiry},
     outbox::KeptGrade,
     sending::SEARCH_TIMEOUT,
-};
-use crate::{
-    activity::{self, Pacer},
-    api::{self, ApiResult, DeliveryState, ErrorCode, Graded, SEVERAL_RUNS, TimeMs},
-    conversations::{DropCause, Losses},
-    timing,
 };
 
 /// How long a grade waits for its run.

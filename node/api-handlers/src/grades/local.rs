@@ -1,23 +1,20 @@
 //! Finds a run of this node in either store of steps, and gives it its grade.
 
+use folklore_api::{self as api, ApiError, ApiResult, EndResponse, Grade, InBank};
+use folklore_banks::{RunQuery, archive, stored_names};
+use folklore_event_handlers::{Alias, NamedConversation};
+use folklore_events::{ConversationEnd, Event, EventKind, NameHash, Origin, RunTag};
 use folklore_fixes::tags::Tags;
+use folklore_privacy::readers::PRIVATE_TAG;
 use folklore_protocol::{Outcome, RunDigest};
+use folklore_scope::Environment;
 use folklore_store::{
     run::{Run, digest_hex},
     storage::runs::log::{Lease, RunInfo},
 };
 
 use super::{Grades, Submission};
-use crate::{
-    api::{self, ApiError, ApiResult, EndResponse, Grade, InBank},
-    banks::{archive, grade_questions::RunQuery, stored_names},
-    conversations::{
-        Alias, ConversationEnd, Event, EventKind, NamedConversation, Origin, gateways::RunTag, run_names::NameHash,
-    },
-    environment::Environment,
-    memory::run_names::{self, Asker},
-    privacy::readers::PRIVATE_TAG,
-};
+use crate::run_names::{self, Asker};
 
 pub(super) struct Found {
     began_ms: u64,

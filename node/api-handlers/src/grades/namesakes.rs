@@ -2,16 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use folklore_api::{ApiResult, TimeMs};
+use folklore_banks::{MAX_NAMESAKES, Namesake, Namesakes, RunQuery};
+use folklore_event_handlers::NamedConversation;
+use folklore_events::NameHash;
+use folklore_sharing::{ErasureLog, run_name_hash};
 use folklore_store::run::digest_hex;
 
 use super::Grades;
-use crate::{
-    api::{ApiResult, TimeMs},
-    banks::grade_questions::{MAX_NAMESAKES, Namesake, Namesakes, RunQuery},
-    conversations::{NamedConversation, run_names::NameHash},
-    memory::run_names::{self, Asker, is_meant},
-    sharing::transfer::erasures::{ErasureLog, run_name_hash},
-};
+use crate::run_names::{self, Asker, is_meant};
 
 /// A run that has the name.
 struct Named {

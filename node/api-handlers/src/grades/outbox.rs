@@ -8,10 +8,18 @@ use std::{
     time::Duration,
 };
 
-use folklore_formats::outcomes::MAX_CORRECTION_BYTES;
+use folklore_api::{ApiError, ApiResult, Check, DeliveryState, TimeMs, UndeliveredCounts, UndeliveredGrade};
+use folklore_banks::{Banks, RunQuery, View};
+use folklore_config::private_files::{self as files, FileError};
+use folklore_events::NameHash;
+use folklore_formats::{brief, outcomes::MAX_CORRECTION_BYTES};
 use folklore_os::file;
+use folklore_pacing::timing;
+use folklore_privacy::{Strictness, mask_message, redacted};
 use folklore_protocol::BankId;
+use folklore_scope::Environment;
 use folklore_store::{
+    integrity,
     run::{clean, elide},
     storage::bank::Store,
 };
@@ -20,18 +28,8 @@ use serde::{Deserialize, Serialize};
 use tokio::{sync::Notify, time::Instant};
 
 use super::Submission;
-use crate::{
-    api::{ApiError, ApiResult, Check, DeliveryState, TimeMs, UndeliveredCounts, UndeliveredGrade},
-    banks::{grade_questions::RunQuery, service::Banks, visibility::View},
-    config::private_files::{self as files, FileError},
-    conversations::run_names::NameHash,
-    environment::Environment,
-    integrity,
-    privacy::sanitize::{Strictness, brief, mask_message, redacted},
-    timing,
-};
 
-pub(in crate::memory) const OUTBOX_DIR: &str = "hooks/grades";
+pub(crate) const OUTBOX_DIR: &str = "hooks/grades";
 /// The oldest notice makes room for a new grade. A grade that waits never does.
 const MAX_KEPT_GRADES: usize = 4096;
 
@@ -137,7 +135,7 @@ impl Entry {
     }
 }
 
-pub(crate) struct Outbox {
+pub struct Outbox {
     dir: PathBuf,
     /// By number. It is locked only briefly, so async code may use it.
     entries: Mutex<BTreeMap<u64, Entry>>,
@@ -148,7 +146,7 @@ pub(crate) struct Outbox {
 }
 
 impl Outbox {
-    pub(in crate::memory) fn open(home: &Path) -> Self {
+    pub(crate) fn open(home: &Path) -> Self {
         let outbox = Self {
             dir: home.join(OUTBOX_DIR),
             entries: Mutex::default(),
@@ -173,7 +171,7 @@ impl Outbox {
     }
 
     /// The grades and notices that the caller of `banks` may see, oldest first. Blocks.
-    pub fn list(&self, banks: &Banks) -> ApiResult<Vec<UndeliveredGrade>> {
+    pub(crate) fn list(&self, banks: &Banks) -> ApiResult<Vec<UndeliveredGrade>> {
         let mut listed = Vec::new();
         for number in self.numbers(|entry| entry.address.is_visible_to(banks)) {
             listed.extend(self.read(number)?.map(KeptGrade::into_listed));
@@ -181,7 +179,7 @@ impl Outbox {
         Ok(listed)
     }
 
-    pub fn counts(&self, banks: &Banks) -> UndeliveredCounts {
+    pub(crate) fn counts(&self, banks: &Banks) -> UndeliveredCounts {
         let mut counts = UndeliveredCounts::default();
         for entry in self.entries.lock().values().filter(|entry| entry.address.is_visible_to(banks)) {
             if entry.is_waiting {
@@ -194,7 +192,7 @@ impl Outbox {
     }
 
     /// The counts of the grades whose run may be in `bank`, by their environment.
-    pub fn counts_in(&self, store: &Store, bank: &BankId) -> BTreeMap<Option<String>, UndeliveredCounts> {
+    pub(crate) fn counts_in(&self, store: &Store, bank: &BankId) -> BTreeMap<Option<String>, UndeliveredCounts> {
         let mut by_environment: BTreeMap<Option<String>, UndeliveredCounts> = BTreeMap::new();
         for entry in self.entries.lock().values().filter(|entry| entry.address.view().shows(store, bank)) {
             let counts = by_environment.entry(entry.address.environment.clone()).or_default();
@@ -251,13 +249,13 @@ impl Outbox {
     }
 
     /// Blocks.
-    pub(in crate::memory) fn remove(&self, number: u64) -> Result<(), FileError> {
+    pub(crate) fn remove(&self, number: u64) -> Result<(), FileError> {
         let _writing = self.writing.lock();
         self.delete(number)
     }
 
     /// Deletes the grades in whose files `is_erased` finds something. Blocks.
-    pub(in crate::memory) fn erase_matching(&self, is_erased: impl Fn(&str) -> bool) -> Result<(), FileError> {
+    pub(crate) fn erase_matching(&self, is_erased: impl Fn(&str) -> bool) -> Result<(), FileError> {
         let _writing = self.writing.lock();
         for number in self.numbers(|_| true) {
             let content = files::read(&self.path(number))?.unwrap_or_default();
@@ -269,7 +267,7 @@ impl Outbox {
     }
 
     /// The numbers of the grades for this name that the caller of `banks` may see.
-    pub(in crate::memory) fn named(&self, name: &str, banks: &Banks) -> Vec<u64> {
+    pub(crate) fn named(&self, name: &str, banks: &Banks) -> Vec<u64> {
         let name = NameHash::of(name);
         self.numbers(|entry| entry.address.query.name == name && entry.address.is_visible_to(banks))
     }

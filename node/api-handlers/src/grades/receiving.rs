@@ -2,25 +2,22 @@
 
 use std::collections::VecDeque;
 
+use folklore_api::{self as api, ApiError, ApiResult, EndResponse, Grade};
+use folklore_banks::{
+    ExchangeKey, GradeOffer, GradeQuestion, GradeReceiver, Namesakes, NamesakesQuery, RunQuery, View, wait,
+};
+use folklore_event_handlers::Alias;
+use folklore_events::NameHash;
+use folklore_pacing::Busy;
 use folklore_protocol::{AuthorId, BankId, Outcome, canonical};
+use folklore_scope::Environment;
 use parking_lot::Mutex;
 
 use super::{
     Grades, Submission,
     envelope::{MAX_ENVELOPE_BYTES, OneTimeKey, Opened},
 };
-use crate::{
-    activity::Busy,
-    api::{self, ApiError, ApiResult, EndResponse, Grade},
-    banks::{
-        blocking::wait,
-        grade_questions::{ExchangeKey, GradeOffer, GradeQuestion, GradeReceiver, Namesakes, NamesakesQuery, RunQuery},
-        visibility::View,
-    },
-    conversations::{Alias, run_names::NameHash},
-    environment::Environment,
-    memory::run_names::Asker,
-};
+use crate::run_names::Asker;
 
 /// Beyond this the oldest offer is dropped, and its sender is told to try again.
 const MAX_OFFERS: usize = 256;

@@ -2,16 +2,13 @@
 
 use std::{sync::atomic::Ordering, time::Duration};
 
+use folklore_api::{ApiResult, NODE_REFUSED};
+use folklore_banks::Members;
+use folklore_events::{ConversationEnd, ConversationEnded};
+use folklore_pacing::{Pacer, timing};
 use folklore_protocol::BankId;
 
 use super::Grades;
-use crate::{
-    activity::Pacer,
-    api::{ApiResult, NODE_REFUSED},
-    banks::members::Members,
-    conversations::{ConversationEnd, ConversationEnded},
-    timing,
-};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// A refusal begins and ends with a peer's handshake, which is activity.

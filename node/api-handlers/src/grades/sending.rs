@@ -2,7 +2,13 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use folklore_api::{self as api, ApiError, ApiResult, EndResponse, ErrorCode, Graded, InBank};
+use folklore_banks::{GradeOffer, GradeQuestion, RunQuery, RunQuestion, SiteNames, decode_reply, local_bank};
+use folklore_formats::brief;
+use folklore_pacing::timing;
+use folklore_privacy::redacted;
 use folklore_protocol::{AuthorId, BankId, SurveyReply};
+use folklore_scope::Environment;
 use folklore_store::{
     run::{MAX_LINE_BYTES, clean, one_line, shorten},
     storage::bank::BankInfo,
@@ -13,18 +19,6 @@ use super::{
     Grades, Submission,
     envelope::{MAX_ENVELOPE_BYTES, OneTimeKey},
     receiving::UNRECORDED_AGE_MS,
-};
-use crate::{
-    api::{self, ApiError, ApiResult, EndResponse, ErrorCode, Graded, InBank},
-    banks::{
-        engine::{decode_reply, local_bank},
-        grade_questions::{GradeOffer, GradeQuestion, RunQuery},
-        names::SiteNames,
-        run_questions::RunQuestion,
-    },
-    environment::Environment,
-    privacy::sanitize::{brief, redacted},
-    timing,
 };
 
 /// Only a member that is connected and does not answer makes the search take this long.

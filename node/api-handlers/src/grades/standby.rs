@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use folklore_api::ApiResult;
+use folklore_pacing::activity;
 use folklore_protocol::LessonId;
 
 use super::Grades;
-use crate::{activity, api::ApiResult};
 
 impl Grades {
     /// Waits until the catalogue has another revision than `known`, and returns that. Without one, it never returns.

@@ -2,7 +2,15 @@
 
 use std::time::Duration;
 
+use folklore_api::{
+    ApiError, ApiResult, CALL_NOT_DECODED, CALL_TOO_LONG, RUN_LACKS_ANSWER, RUN_LACKS_STEPS, RUN_MAY_BE_SPLIT,
+};
+use folklore_banks::{RunQuery, View, local_bank};
+use folklore_event_handlers::{GatewayId, Gateways, RunPart};
+use folklore_events::{GapCause, GatewayCall, GatewayReply, NameHash, Origin, RunTag};
+use folklore_pacing::timing;
 use folklore_protocol::BankId;
+use folklore_scope::Environment;
 
 use super::{
     Grades,
@@ -10,18 +18,7 @@ use super::{
     receiving::UNRECORDED_AGE_MS,
     sending::{Holder, SEARCH_TIMEOUT, Search},
 };
-use crate::{
-    api::{ApiError, ApiResult, CALL_NOT_DECODED, CALL_TOO_LONG, RUN_LACKS_ANSWER, RUN_LACKS_STEPS, RUN_MAY_BE_SPLIT},
-    banks::{engine::local_bank, grade_questions::RunQuery, visibility::View},
-    conversations::{
-        Origin, RunPart,
-        gateways::{GapCause, GatewayCall, GatewayId, GatewayReply, Gateways, RunTag},
-        run_names::NameHash,
-    },
-    environment::Environment,
-    memory::run_names::is_meant,
-    timing,
-};
+use crate::run_names::is_meant;
 
 pub(super) const STILL_QUEUED: &str =
     "the grade was not stored, because a gateway may still have steps of its run: try again";

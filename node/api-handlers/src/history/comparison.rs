@@ -1,8 +1,7 @@
 //! Compares a run's answer with the right one.
 
+use folklore_api::{AnswerComparison, Span};
 use serde_json::Value;
-
-use crate::api::{AnswerComparison, Span};
 
 /// From here on, different whole numbers can be read as the same float.
 const MAX_EXACT_FLOAT: f64 = (1u64 << f64::MANTISSA_DIGITS) as f64;

@@ -1,28 +1,25 @@
 //! Shows one run as a reviewer needs it: its task, answer and grade, what it was given and what it taught.
 
+use folklore_api::{self as api, ApiError, ApiResult, RunDetail, RunSummary, TimeMs};
+use folklore_banks::BankRun;
+use folklore_event_handlers::{Conversations, ShownConversation};
+use folklore_events::parse_digest;
 use folklore_fixes::step::message_words;
+use folklore_privacy::redacted;
 use folklore_protocol::{LessonId, RunDigest};
+use folklore_recall::TrialRun;
+use folklore_run_log::file_id as open_file_of;
+use folklore_stats::{EndedKind, Measured};
 use folklore_store::{
     example::Example,
     run::{MAX_STEP_TEXT_BYTES, Run, elide},
     storage::runs::log::RunInfo,
 };
+use folklore_workspace::project;
+use folklore_writer::{FeedbackOn, add_current_grade};
 
 use super::{History, comparison::compare, recent::unless_erased, sources::RunLessons};
-use crate::{
-    api::{self, ApiError, ApiResult, RunDetail, RunSummary, TimeMs},
-    banks::remote_runs::BankRun,
-    conversations::{Conversations, ShownConversation, run_names::parse_digest},
-    learning::{
-        live_run::open_file_of,
-        writer::{FeedbackOn, add_current_grade},
-    },
-    memory::runs::{current_outcome, to_detail, to_summary},
-    privacy::sanitize::redacted,
-    recall::results::TrialRun,
-    stats::{cost::Measured, ended_runs::EndedKind},
-    workspace::project,
-};
+use crate::runs::{current_outcome, to_detail, to_summary};
 
 impl History {
     /// One page of a run's steps. A hook conversation is shown only if `may_read_conversations` is `Ok`.

@@ -2,27 +2,24 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_api::{ApiError, ApiResult, DropRunResponse, RunSummary};
+use folklore_banks::{RunQuery, archive};
+use folklore_event_handlers::{Conversations, NamedConversation};
+use folklore_events::{Origin, parse_digest};
+use folklore_ingest::{Relation, SourceId};
+use folklore_precedents::{self as precedents, CaseId};
 use folklore_protocol::{BankId, Claim, LessonId, RunDigest};
 use folklore_store::run::{Run, digest_hex};
+use folklore_writer::imported_conversation;
 
 use super::History;
 use crate::{
-    api::{ApiError, ApiResult, DropRunResponse, RunSummary},
-    banks::{archive, grade_questions::RunQuery},
-    conversations::{Conversations, NamedConversation, Origin, run_names::parse_digest},
-    learning::{
-        ingest::{Relation, SourceId},
-        writer::imported_conversation,
-    },
-    memory::{
-        run_erasure::{Cause, RunErasure},
-        run_names,
-    },
-    precedents::{self, CaseId},
+    run_erasure::{Cause, RunErasure},
+    run_names,
 };
 
 #[derive(Default)]
-pub(in crate::memory) struct Selection {
+pub(crate) struct Selection {
     /// By storage key.
     pub finished: BTreeMap<RunDigest, (BankId, Run)>,
     /// By id.
@@ -60,7 +57,7 @@ impl Selection {
 impl History {
     /// Adds every finished run and conversation of this name that the caller sees, and returns them: recorded runs
     /// first, and the latest of each kind first. Adds none if the name is that of a recorded run that is under way.
-    pub(in crate::memory) fn select_named(
+    pub(crate) fn select_named(
         &self,
         conversations: &Conversations,
         name: &str,
@@ -117,7 +114,7 @@ impl History {
     }
 
     /// Adds those of some cases for precedents that the caller sees, or their runs while those are stored.
-    pub(in crate::memory) fn select_cases(&self, ids: &[CaseId], selection: &mut Selection) -> ApiResult<Vec<CaseId>> {
+    pub(crate) fn select_cases(&self, ids: &[CaseId], selection: &mut Selection) -> ApiResult<Vec<CaseId>> {
         let store = &self.banks.store;
         let mut selected = Vec::new();
         for id in ids {
@@ -140,7 +137,7 @@ impl History {
     }
 
     /// Adds a conversation and the runs that its grades have stored.
-    pub(in crate::memory) fn select_conversation(
+    pub(crate) fn select_conversation(
         &self,
         conversations: &Conversations,
         id: &str,
@@ -159,7 +156,7 @@ impl History {
     }
 
     /// The stored lessons that were learned from the selected runs.
-    pub(in crate::memory) fn lessons_from(&self, selection: &Selection) -> ApiResult<BTreeSet<LessonId>> {
+    pub(crate) fn lessons_from(&self, selection: &Selection) -> ApiResult<BTreeSet<LessonId>> {
         let mut lessons = BTreeSet::new();
         let mut cited = BTreeMap::<BankId, BTreeSet<RunDigest>>::new();
         for (bank, run) in selection.finished.values() {
@@ -190,14 +187,14 @@ impl History {
     }
 
     /// The present and former examples of the selected runs.
-    pub(in crate::memory) fn examples_from(&self, selection: &Selection) -> BTreeSet<LessonId> {
+    pub(crate) fn examples_from(&self, selection: &Selection) -> BTreeSet<LessonId> {
         let banks = selection.by_bank().into_iter();
         banks.flat_map(|(bank, part)| self.finder.ingest.examples().of_runs(&bank, &part.stored, &part.runs)).collect()
     }
 
     /// Returns a warning for each copy that remains. Runs go after what only they lead to, so that an
     /// interrupted erasure can be repeated.
-    pub(in crate::memory) fn erase_selection(
+    pub(crate) fn erase_selection(
         &self,
         conversations: &Conversations,
         selection: &Selection,

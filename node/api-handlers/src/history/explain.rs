@@ -2,34 +2,31 @@
 
 use std::collections::BTreeSet;
 
+use folklore_api::{
+    self as api, ApiError, ApiResult, Check, JobState, LOCAL_BANK, LessonInBank, RunReport, RunSummary, short_id,
+};
+use folklore_banks::{archive, local_bank};
+use folklore_event_handlers::{Conversations, gateway_run_name};
+use folklore_events::Origin;
 use folklore_fixes::tags::Tags;
+use folklore_formats::brief;
+use folklore_ingest::SourceId;
+use folklore_privacy::redacted;
 use folklore_protocol::{LessonId, Outcome, RunDigest, results::Arm};
+use folklore_recall::{
+    Audience, TrialRun,
+    wording::{bank_argument, is_plain_argument},
+};
+use folklore_run_log::{file_id as open_file_of, shown_id};
 use folklore_store::{
     run::{Run, digest_hex},
     storage::{bank::BankInfo, runs::log::RunInfo},
 };
+use folklore_workspace::project;
+use folklore_writer::{FeedbackOn, add_current_grade, imported_conversation};
 
 use super::History;
-use crate::{
-    api::{self, ApiError, ApiResult, Check, JobState, LOCAL_BANK, LessonInBank, RunReport, RunSummary, short_id},
-    banks::{archive, engine::local_bank},
-    conversations::{Conversations, Origin, gateway_run_name, shown_id},
-    learning::{
-        ingest::SourceId,
-        live_run::open_file_of,
-        writer::{FeedbackOn, add_current_grade, imported_conversation},
-    },
-    memory::{briefings::main_tag, runs::to_summary},
-    privacy::sanitize::{brief, redacted},
-    recall::{
-        Audience,
-        results::{
-            TrialRun,
-            wording::{bank_argument, is_plain_argument},
-        },
-    },
-    workspace::project,
-};
+use crate::{briefings::main_tag, runs::to_summary};
 
 /// The characters of an id that a command is given.
 const ID_PREFIX_CHARS: usize = 12;

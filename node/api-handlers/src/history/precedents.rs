@@ -2,21 +2,19 @@
 //!
 //! A case is read when it is shown, so an erased one is gone from every run's report.
 
+use folklore_api::{ApiResult, GivenPrecedent, PrecedentAnswer, PrecedentCase, TimeMs};
 use folklore_fixes::tags::Tags;
+use folklore_precedents::{Case, CaseDecision, CaseId, CaseOrigin, CountedAnswer, Label, Precedent, Reader, label_key};
+use folklore_privacy::redacted;
 use folklore_protocol::BankId;
+use folklore_recall::kind_of_work::work_tags;
+use folklore_stats::{EndedRun, GivenCount};
 use folklore_store::{
     run::{digest_hex, elide},
     storage::runs::log::RunInfo,
 };
 
 use super::History;
-use crate::{
-    api::{ApiResult, GivenPrecedent, PrecedentAnswer, PrecedentCase, TimeMs},
-    precedents::{Case, CaseDecision, CaseId, CaseOrigin, CountedAnswer, Label, Precedent, Reader, label_key},
-    privacy::sanitize::redacted,
-    recall::kind_of_work::work_tags,
-    stats::{ended_runs::EndedRun, given_counts::GivenCount},
-};
 
 const MAX_TASK_BYTES: usize = 400;
 

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use folklore_api::Check;
+use folklore_formats::brief;
+use folklore_precedents::{CaseAgent, SetAside};
+use folklore_privacy::redacted;
+use folklore_recall::wording::bank_argument;
+use folklore_workspace::project;
+
 use super::History;
-use crate::{
-    api::Check,
-    precedents::{CaseAgent, SetAside},
-    privacy::sanitize::{brief, redacted},
-    recall::results::wording::bank_argument,
-    workspace::project,
-};
 
 const NAME: &str = "precedents";
 const NAMED_PROJECTS: usize = 5;

@@ -9,8 +9,15 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_api::{self as api, ApiResult, ErrorCode, RunCost, RunSummary, TimeMs};
+use folklore_banks::{Shards, archive};
+use folklore_event_handlers::Conversations;
+use folklore_events::parse_digest;
 use folklore_protocol::{BankId, LessonId};
+use folklore_recall::kind_of_work::work_tags;
+use folklore_stats::{Measured, RunFigures};
 use folklore_store::storage::runs::log::RunInfo;
+use folklore_workspace::project;
 
 use self::{
     feedback::{brief_lines, searched_text},
@@ -20,15 +27,7 @@ use super::{
     History,
     search::{Readable, Sought, Words},
 };
-use crate::{
-    api::{self, ApiResult, ErrorCode, RunCost, RunSummary, TimeMs},
-    banks::{archive, shards::Shards},
-    conversations::{Conversations, run_names::parse_digest},
-    memory::runs::to_summary,
-    recall::kind_of_work::work_tags,
-    stats::cost::{Measured, RunFigures},
-    workspace::project,
-};
+use crate::runs::to_summary;
 
 /// How long one request reads runs for a search.
 const SEARCH_TIME: Duration = Duration::from_millis(300);

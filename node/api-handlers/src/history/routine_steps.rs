@@ -1,17 +1,15 @@
 //! Finds the steps in which a run has called its routines.
 
+use folklore_api::{RoutineStep, script_id_in};
+use folklore_privacy::redacted;
 use folklore_protocol::LessonId;
+use folklore_scripts::{routine::call_name, trouble_in};
 use folklore_store::{
     lesson_class::Classified,
     run::{Run, elide},
 };
 
 use super::History;
-use crate::{
-    api::{RoutineStep, script_id_in},
-    privacy::sanitize::redacted,
-    scripts::{account::trouble_in, routine::call_name},
-};
 
 const MAX_ERROR_BYTES: usize = 1_000;
 

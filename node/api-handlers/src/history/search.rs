@@ -4,10 +4,9 @@
 
 use std::{collections::HashMap, sync::Arc};
 
+use folklore_api::{ApiError, ApiResult};
 use folklore_store::{memo::Memo, run::Run};
 use parking_lot::Mutex;
-
-use crate::api::{ApiError, ApiResult};
 
 const MAX_TEXT_BYTES: usize = 256;
 /// The searches whose progress is kept.
@@ -59,7 +58,7 @@ impl Words {
 
 /// What a caller may read beyond the list of runs. A search must not reveal more.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) struct Readable {
+pub struct Readable {
     pub recorded_runs: bool,
     pub conversations: bool,
 }

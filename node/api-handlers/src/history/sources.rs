@@ -5,8 +5,17 @@ use std::{
     collections::{BTreeSet, HashSet},
 };
 
+use folklore_api::{self as api, ApiResult, RunSummary, TimeMs};
+use folklore_banks::archive;
+use folklore_event_handlers::Conversations;
 use folklore_fixes::tags::PROJECT_PREFIX;
+use folklore_formats::brief;
+use folklore_ingest::{Relation, SourceId};
+use folklore_privacy::redacted;
 use folklore_protocol::{Claim, LessonId, RunDigest};
+use folklore_recall::kind_of_work::work_tags;
+use folklore_run_log::EpisodeState;
+use folklore_scope::environment::environment_of;
 use folklore_store::{
     run::{Run, digest_hex},
     storage::runs::log::RunInfo,
@@ -14,21 +23,9 @@ use folklore_store::{
 
 use super::History;
 use crate::{
-    api::{self, ApiResult, RunSummary, TimeMs},
-    banks::archive,
-    conversations::Conversations,
-    environment::environment_of,
-    learning::{
-        episodes::EpisodeState,
-        ingest::{Relation, SourceId},
-    },
-    memory::{
-        briefings::main_tag,
-        inbox::{live_runs, run_of, to_view},
-        runs::to_summary,
-    },
-    privacy::sanitize::{brief, redacted},
-    recall::kind_of_work::work_tags,
+    briefings::main_tag,
+    inbox::{live_runs, run_of, to_view},
+    runs::to_summary,
 };
 
 /// The lessons that came of a run.

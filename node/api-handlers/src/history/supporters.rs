@@ -5,17 +5,15 @@ use std::{
     collections::{BTreeMap, btree_map::Entry},
 };
 
+use folklore_api::{ApiResult, EXPECTED_ANSWER, SourceRun};
+use folklore_banks::archive;
+use folklore_event_handlers::Conversations;
+use folklore_ingest::{Relation, SourceId};
+use folklore_privacy::redacted;
 use folklore_protocol::{BankId, Claim, LessonId, Outcome, RunDigest};
 use folklore_store::run::{digest_hex, shorten};
 
 use super::{History, detail::answer_of, recent::unless_erased};
-use crate::{
-    api::{ApiResult, EXPECTED_ANSWER, SourceRun},
-    banks::archive,
-    conversations::Conversations,
-    learning::ingest::{Relation, SourceId},
-    privacy::sanitize::redacted,
-};
 
 const MAX_TEXT_BYTES: usize = 2_000;
 
@@ -27,7 +25,7 @@ struct Location {
 }
 
 /// Reads the runs for one request. A run that supports several versions is read once.
-pub(crate) struct Supporters<'a> {
+pub struct Supporters<'a> {
     history: &'a History,
     conversations: &'a Conversations,
     journals: BTreeMap<SourceId, Location>,

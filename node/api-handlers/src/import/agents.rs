@@ -2,14 +2,11 @@
 
 use std::{slice, sync::Arc};
 
+use folklore_ingest::Ingest;
+use folklore_privacy::PromptAndTools;
 use folklore_protocol::BankId;
+use folklore_recall::{Agents, kind_of_work::has_name};
 use folklore_store::example::agent::may_be_same;
-
-use crate::{
-    learning::ingest::Ingest,
-    privacy::sanitize::PromptAndTools,
-    recall::{agents::Agents, kind_of_work::has_name},
-};
 
 /// Each agent's cases need calls of their own. Where the system prompts hardly resemble each other, the further cases
 /// are read together, as the project's.

@@ -3,30 +3,26 @@
 use std::{mem::take, sync::Arc};
 
 use data_encoding::HEXLOWER;
-use folklore_formats::{RunDetails, table::CaseRow};
+use folklore_api::{self as api, ApiResult, DEFAULT_PROJECT, Grade, TimeMs};
+use folklore_formats::{ImportNotes, NoteKind, RunDetails, brief, table::CaseRow};
+use folklore_ingest::{ImportLog, Ingest};
+use folklore_model_jobs::InductionPlan;
+use folklore_privacy::{PromptAndTools, Redactions, Strictness};
 use folklore_protocol::{BankId, Outcome, RunDigest};
+use folklore_run_log::RunTools;
+use folklore_scope::environment::{self, names_project};
 use folklore_store::run::{MAX_STEP_TEXT_BYTES, MAX_TASK_BYTES, Run, Step, elide, one_line, shorten};
+use folklore_workspace::project;
+use folklore_writer::{
+    Added, CapturedRun, CaseImport, ImportedCase, MAX_IMPORTED_CASES, MAX_SAMPLE_CALLS, Reading, is_masked,
+};
 use rayon::prelude::*;
 
 use super::{
     agents::{ImportedAgents, LoggedAgent},
     precedents::Offered,
 };
-use crate::{
-    api::{self, ApiResult, DEFAULT_PROJECT, Grade, ImportNotes, NoteKind, TimeMs},
-    environment::{self, names_project},
-    learning::{
-        ingest::{ImportLog, Ingest},
-        live_run::RunTools,
-        worker::InductionPlan,
-        writer::{
-            Added, CapturedRun, CaseImport, ImportedCase, MAX_IMPORTED_CASES, MAX_SAMPLE_CALLS, Reading, is_masked,
-        },
-    },
-    memory::jobs::Jobs,
-    privacy::sanitize::{PromptAndTools, Redactions, Strictness, brief},
-    workspace::project,
-};
+use crate::jobs::Jobs;
 
 const REPLACED: &str =
     "they were imported before with another task, answer, agent or model, and now have this import's";
@@ -247,7 +243,7 @@ impl<'a> ImportedCases<'a> {
     }
 }
 
-pub(crate) fn case_of_row(
+pub fn case_of_row(
     row: &CaseRow,
     bank: BankId,
     projects: Vec<String>,

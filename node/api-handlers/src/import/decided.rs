@@ -3,15 +3,13 @@
 //! Decisions refer to a lesson's id. Joining such a passage into its document would bring back what was removed or
 //! corrected, and would drop a pin or an approval. The passage therefore stays the lesson that it is.
 
+use folklore_api::ApiResult;
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{Claim, History, Lesson, State};
+use folklore_recall::{OUTDATED, UNDONE};
 use folklore_store::storage::bank::BankInfo;
 
 use super::Importer;
-use crate::{
-    api::ApiResult,
-    learning::ingest::{OUTDATED, UNDONE},
-};
 
 impl Importer {
     pub(super) fn is_decided(&self, passage: &Lesson) -> ApiResult<bool> {

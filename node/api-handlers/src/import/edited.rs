@@ -5,18 +5,16 @@
 
 use std::collections::HashMap;
 
+use folklore_api::{ApiResult, RuleFile, short_id};
+use folklore_banks::{Banks, Shards};
 use folklore_fixes::tags::Tags;
 use folklore_formats::{BankLesson, LineOrigin};
+use folklore_privacy::Redactions;
 use folklore_protocol::{BankId, Lesson, LessonDraft, LessonId};
+use folklore_recall::kind_of_work::work_tags;
 use folklore_store::{catalogue::QueryOptions, lesson_class::Classified};
 
-use crate::{
-    api::{ApiResult, RuleFile, short_id},
-    banks::{service::Banks, shards::Shards},
-    memory::lessons::folder::text,
-    privacy::sanitize::Redactions,
-    recall::kind_of_work::work_tags,
-};
+use crate::lessons::folder::text;
 
 /// Why a line is not imported as a new lesson.
 pub(super) struct EditedLine {

@@ -5,30 +5,20 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_api::{ApiResult, ImportedFile, NoteOrigin};
+use folklore_banks::local_bank;
 use folklore_fixes::tags::Tags;
-use folklore_formats::{FileError, IMPORTED, file_name, markdown};
+use folklore_formats::{FileError, IMPORTED, ImportNotes, NoteKind, file_name, markdown};
+use folklore_ingest::{Bulk, ExtractorBackend, ImportLog};
 use folklore_os::dirs::canonicalize;
+use folklore_privacy::{LessonSource, NoteSubject, Readers, Redactions, Supplied, Withheld, readers::PRIVATE_TAG};
 use folklore_protocol::{BankId, Claim, Lesson, LessonId, MAX_TAG_BYTES};
+use folklore_recall::OUTDATED;
+use folklore_scope::{self as scope, HostKey};
 use folklore_store::{sameness::wording_tag, storage::bank::BankInfo};
+use folklore_workspace::{Project, hide_project, note_origin, notes, project_of, tracked_lines};
 
 use super::{ImportOptions, Importer, Reader, tidied::Tidied};
-use crate::{
-    api::{ApiResult, ImportNotes, ImportedFile, NoteKind, NoteOrigin},
-    banks::engine::local_bank,
-    learning::ingest::{Bulk, ExtractorBackend, ImportLog, OUTDATED},
-    privacy::{
-        readers::{LessonSource, PRIVATE_TAG, Readers, Withheld},
-        sanitize::{NoteSubject, Redactions, Supplied},
-    },
-    scope::{self, HostKey},
-    workspace::{
-        notes::{
-            self,
-            origin::{hide_project, note_origin},
-        },
-        project::{Project, tracked_lines},
-    },
-};
 
 const KEPT_LOCAL: &str = "they are in bank hooks-local, which is never shared; --personal puts them with the rest";
 const LEFT_OUT: &str = "they were left out; --personal imports them";
@@ -440,7 +430,7 @@ fn named_project(note: &markdown::Note, is_local: bool) -> Option<Project> {
     if !is_local {
         return None;
     }
-    note.folder.as_deref().and_then(notes::project_of)
+    note.folder.as_deref().and_then(project_of)
 }
 
 /// A note is also private if it names a folder that is excluded, or that cannot be checked for that.

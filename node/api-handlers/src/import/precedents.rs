@@ -1,14 +1,11 @@
-//! Says whether an import's cases serve as [precedents](crate::precedents), or why not.
+//! Says whether an import's cases serve as precedents, or why not.
 
 use std::collections::BTreeSet;
 
+use folklore_precedents::{CaseAgent, CaseId, Reader};
 use folklore_protocol::BankId;
-
-use crate::{
-    learning::writer::ImportedCase,
-    precedents::{CaseAgent, CaseId, Reader},
-    recall::Library,
-};
+use folklore_recall::Library;
+use folklore_writer::ImportedCase;
 
 const OFF: &str = "precedents are off at this site, so agents are not told how these cases were decided: turn them on \
                    as 'folklore doctor' says, and import the same again";

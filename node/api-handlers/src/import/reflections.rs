@@ -2,28 +2,19 @@
 
 use std::{collections::BTreeSet, mem::take, path::Path};
 
-use folklore_formats::{RunDetails, file_name};
+use folklore_api::{self as api, ApiResult};
+use folklore_config::private_files;
+use folklore_formats::{RunDetails, brief, file_name};
+use folklore_ingest::{ImportLog, Ingest, upload};
+use folklore_model_jobs::{InductionPlan, JobPlan, Models, PromptBudget, RunFacts, plan_jobs};
+use folklore_privacy::{BankUse, Redactions, RunPolicy, Strictness, redacted};
 use folklore_protocol::{BankId, RunDigest};
 use folklore_store::run::{MAX_STEP_TEXT_BYTES, Run, RunOutcome, RunStatus};
+use folklore_workspace::{Project, Survey};
+use folklore_writer::{CapturedRun, ImportedCase, ImportedReplies, estimated_tokens, prompt_view};
 
 use super::cases::{ImportedCases, case_of_run};
-use crate::{
-    api::{self, ApiResult},
-    config::private_files,
-    learning::{
-        ingest::{ImportLog, Ingest, upload},
-        job_plan::{JobPlan, Models, RunFacts, plan_jobs},
-        render::PromptBudget,
-        worker::InductionPlan,
-        writer::{CapturedRun, ImportedCase, ImportedReplies, estimated_tokens, prompt_view},
-    },
-    memory::jobs::Jobs,
-    privacy::{
-        run_policy::{BankUse, RunPolicy},
-        sanitize::{Redactions, Strictness, brief, redacted},
-    },
-    workspace::{coding_agents::Survey, notes, project::Project},
-};
+use crate::jobs::Jobs;
 
 /// The judge of a trace that its evaluations have labelled.
 const EVALUATION_EVENT: &str = "gen_ai.evaluation.result";
@@ -110,20 +101,20 @@ impl<'a> ImportedConversations<'a> {
         {
             let project = Project::of(&folder);
             self.file.project = Some(project.tag());
-            self.file.instructions = redacted(&notes::instructions(&project));
+            self.file.instructions = redacted(&folklore_workspace::instructions(&project));
         }
     }
 
     /// Removes the label that OpenTelemetry evaluations gave a run, unless the node's owner lets the model read those.
     /// Returns whether it has.
-    pub fn remove_evaluations(&self, run: &mut Run, notes: &mut api::ImportNotes) -> bool {
+    pub fn remove_evaluations(&self, run: &mut Run, notes: &mut folklore_formats::ImportNotes) -> bool {
         if run.outcome.judged_by.as_deref() != Some(EVALUATION_EVENT)
             || self.jobs.banks.home.config().hooks.evaluations == Some(true)
         {
             return false;
         }
         run.outcome = RunOutcome::default();
-        notes.add(api::NoteKind::PassedOver, EVALUATIONS_OFF, &brief(&redacted(&run.task_key)));
+        notes.add(folklore_formats::NoteKind::PassedOver, EVALUATIONS_OFF, &brief(&redacted(&run.task_key)));
         true
     }
 
@@ -222,7 +213,11 @@ impl<'a> ImportedConversations<'a> {
     }
 
     /// Takes in the cases of a committed batch. By then the bank has the lessons that the rules found in it.
-    pub fn flush(&mut self, cases: Option<&mut ImportedCases<'_>>, notes: &mut api::ImportNotes) -> ApiResult<()> {
+    pub fn flush(
+        &mut self,
+        cases: Option<&mut ImportedCases<'_>>,
+        notes: &mut folklore_formats::ImportNotes,
+    ) -> ApiResult<()> {
         if self.batch.is_empty() && self.cases.is_empty() {
             return Ok(());
         }
@@ -246,7 +241,7 @@ impl<'a> ImportedConversations<'a> {
             let taken = intake.take(&plan, case, None)?;
             self.queued += taken.jobs;
             if let Some(warning) = taken.warning {
-                notes.add(api::NoteKind::PassedOver, &warning, &task);
+                notes.add(folklore_formats::NoteKind::PassedOver, &warning, &task);
             }
         }
         self.queued += intake.queue_routine(&self.plan, self.bank, take(&mut self.batch))?;

@@ -5,23 +5,16 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use folklore_formats::{Item, RunDetails, file_name};
+use folklore_api::{ApiResult, ImportResponse, ImportedFile};
+use folklore_formats::{Item, NoteKind, RunDetails, file_name};
+use folklore_ingest::{ExtractorBackend, Rejected};
+use folklore_privacy::{LessonSource, Readers, Withheld, readers::PRIVATE_TAG};
+use folklore_scope::personal::is_personal;
 use folklore_store::run::Run;
+use folklore_workspace::{Project, Survey, touches_excluded_folder};
 use serde_json::Value;
 
 use super::{ImportOptions, Reader};
-use crate::{
-    api::{ApiResult, ImportResponse, ImportedFile, NoteKind},
-    learning::ingest::{ExtractorBackend, Rejected},
-    privacy::{
-        personal::is_personal,
-        readers::{LessonSource, PRIVATE_TAG, Readers, Withheld},
-    },
-    workspace::{
-        coding_agents::Survey,
-        project::{Project, touches_excluded_folder},
-    },
-};
 
 /// A file's workplace, found on first use. That takes another pass over the file, and only runs need it.
 pub(super) struct LazyWorkplace<'a> {

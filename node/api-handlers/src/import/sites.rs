@@ -7,26 +7,21 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_api::{ApiResult, ImportedFile};
 use folklore_formats::{
-    file_name,
+    NoteKind, brief, file_name,
     markdown::{Note, sites},
 };
+use folklore_ingest::Bulk;
 use folklore_os::dirs::canonicalize;
+use folklore_privacy::{NoteSubject, Readers};
 use folklore_protocol::{MAX_TITLE_BYTES, canonical::shorten};
+use folklore_scope::{Host, Place};
 use folklore_store::lesson_class::LessonMark;
 use tokio::sync::mpsc;
 
 pub(super) use self::hosts::SiteHosts;
 use super::{Reader, notes::NoteFile, skip};
-use crate::{
-    api::{ApiResult, ImportedFile, NoteKind},
-    learning::ingest::Bulk,
-    privacy::{
-        readers::Readers,
-        sanitize::{NoteSubject, brief},
-    },
-    scope::{Host, Place},
-};
 
 /// Leaves room in a title for the part's number.
 const MAX_NAME_BYTES: usize = MAX_TITLE_BYTES / 2;

@@ -6,24 +6,20 @@ use std::{
     path::Path,
 };
 
+use folklore_api::{self as api, ApiResult, ImportedFile};
 use folklore_formats::{
-    FileError, Found, file_name,
+    FileError, Found, NoteKind, brief, file_name,
     table::{self, BadRow, CaseTable, SolvedTask, Table},
 };
+use folklore_ingest::{Bulk, ExampleRow, ImportLog, Ingest, Rejected};
+use folklore_privacy::{Redactions, redacted};
 use folklore_protocol::BankId;
 use folklore_store::run::MAX_TASK_BYTES;
+use folklore_workspace::project;
+use folklore_writer::MAX_IMPORTED_CASES;
 
 use super::{Reader, skip_items};
-use crate::{
-    api::{self, ApiResult, ImportedFile, NoteKind},
-    learning::{
-        ingest::{Bulk, ExampleRow, ImportLog, Ingest, Rejected},
-        writer::MAX_IMPORTED_CASES,
-    },
-    privacy::sanitize::{Redactions, brief, redacted},
-    tables,
-    workspace::project,
-};
+use crate::tables;
 
 /// The most examples in one commit.
 const BATCH_ROWS: usize = 1024;

@@ -2,15 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_api::ApiResult;
+use folklore_banks::Banks;
 use folklore_formats::IMPORTED;
 use folklore_protocol::{BankId, Claim, LessonId};
+use folklore_recall::{OUTDATED, UNDONE};
 
-use crate::{
-    api::ApiResult,
-    banks::service::Banks,
-    learning::ingest::{OUTDATED, UNDONE},
-    memory::tidy::is_tidied,
-};
+use crate::tidy::is_tidied;
 
 /// The effect of the end of some replaced notes.
 #[derive(Default)]

@@ -5,30 +5,24 @@ use std::{
     time::Duration,
 };
 
+use folklore_api::{self as api, ApiError, ApiResult, TimeMs};
+use folklore_banks::archive;
 use folklore_fixes::lesson_text::successor_in;
 use folklore_formats::IMPORTED;
+use folklore_ingest::{LoggedImport, RecentImports, Reflected, SourceId};
+use folklore_model_jobs::{JobMaterial, Work};
+use folklore_precedents::CaseOrigin;
 use folklore_protocol::{AuthorId, BankId, Claim, Evidence, LessonId, RunDigest, rulebook::Loss};
+use folklore_recall::{OUTDATED, UNDONE};
+use folklore_run_log::{Episode, EpisodeState};
+use folklore_sharing::{Erasure, ErasureLog, replaced};
 use folklore_store::{learn::digest_together, lesson_class::Classified, run::digest_hex, storage::bank::BankInfo};
+use folklore_writer::imported_conversation;
 
 use super::{Importer, tidied::Tidied};
 use crate::{
-    api::{self, ApiError, ApiResult, TimeMs},
-    banks::archive,
-    learning::{
-        episodes::{Episode, EpisodeState},
-        ingest::{LoggedImport, OUTDATED, RecentImports, Reflected, SourceId, UNDONE},
-        worker::{JobMaterial, Work},
-        writer::imported_conversation,
-    },
-    memory::{
-        erasure_notice::leave_with_fleet,
-        run_erasure::{Cause, RunErasure},
-    },
-    precedents::CaseOrigin,
-    sharing::transfer::{
-        erasures::{Erasure, ErasureLog},
-        replaced,
-    },
+    erasure_notice::leave_with_fleet,
+    run_erasure::{Cause, RunErasure},
 };
 
 /// An interrupted import stops at its next batch, which an undo waits for.
@@ -97,7 +91,7 @@ impl Importer {
     }
 
     /// Undoes those of the imports with these times that a restore has brought back.
-    pub(in crate::memory) fn undo_again(&self, stamps_ms: &BTreeSet<u64>) -> ApiResult<()> {
+    pub(crate) fn undo_again(&self, stamps_ms: &BTreeSet<u64>) -> ApiResult<()> {
         for (entry, bank) in self.visible() {
             if !entry.is_undone && stamps_ms.contains(&entry.stamp_ms) {
                 let runs = self.runs_of(&entry)?;

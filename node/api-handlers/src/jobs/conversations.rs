@@ -1,16 +1,16 @@
 //! Chooses the models that read a conversation at its end.
 
+use folklore_api::{ApiResult, ModelRequest};
+use folklore_event_handlers::Conversations;
+use folklore_events::{ConversationEnd, ConversationEnded, JudgeModel};
+use folklore_ingest::ExtractorBackend;
+use folklore_model_jobs::Models;
 use folklore_models::{Endpoint, chat::ChatProvider};
 
 use super::Jobs;
-use crate::{
-    api::{ApiResult, ModelRequest},
-    conversations::{ConversationEnd, ConversationEnded, Conversations, JudgeModel},
-    learning::{ingest::ExtractorBackend, job_plan::Models},
-};
 
 impl Jobs {
-    pub fn end_conversation(
+    pub(crate) fn end_conversation(
         &self,
         conversations: &Conversations,
         mut ending: ConversationEnd,

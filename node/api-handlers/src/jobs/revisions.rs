@@ -12,20 +12,17 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_api::ApiResult;
+use folklore_banks::archive;
 use folklore_fixes::tags::Tags;
+use folklore_pacing::{Pacer, timing};
+use folklore_privacy::readers::PRIVATE_TAG;
 use folklore_protocol::{AuthorId, Lesson, LessonId, RunDigest};
+use folklore_recall::{BankView, Recipients};
 use folklore_store::{run::Run, storage::bank::BankInfo};
 use tokio_util::sync::CancellationToken;
 
 use super::Jobs;
-use crate::{
-    activity::Pacer,
-    api::ApiResult,
-    banks::archive,
-    privacy::readers::PRIVATE_TAG,
-    recall::{Recipients, results::BankView},
-    timing,
-};
 
 const ROUND_INTERVAL: Duration = Duration::from_secs(1);
 const IDLE_INTERVAL: Duration = Duration::from_secs(600);
@@ -43,7 +40,7 @@ struct Due {
 
 impl Jobs {
     /// Returns at once if this node has no model. Otherwise runs until `stop` is cancelled.
-    pub(crate) async fn revise_lessons(self: Arc<Self>, stop: CancellationToken) {
+    pub async fn revise_lessons(self: Arc<Self>, stop: CancellationToken) {
         if self.lesson_writer.correction_plan().is_some() {
             stop.run_until_cancelled(self.revise_forever()).await;
         }

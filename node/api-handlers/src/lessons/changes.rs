@@ -1,22 +1,19 @@
 //! A rule's history: what each change did to its words, and who made it.
 
+use folklore_api::{
+    self as api, ApiError, ApiResult, MAX_SOURCE_RUNS, OtherBanks, RuleChangeKind, SetAsideReason, Span, SpanOp,
+    VersionStatus, WriterKind,
+};
+use folklore_banks::{Shards, SiteNames};
+use folklore_privacy::redacted;
 use folklore_protocol::{BankId, Claim, Disclosure, Lesson, LessonId, Record};
+use folklore_recall::{Audience, Eligibility, LessonAuthor, Library, RETIRED, is_retraction, restored_from};
 use folklore_store::{catalogue::Catalogue, lesson_class::Classified, phrases};
+use folklore_workspace::project;
 
 use super::{
     Lessons,
     timeline::{Event, Timeline},
-};
-use crate::{
-    api::{
-        self, ApiError, ApiResult, MAX_SOURCE_RUNS, OtherBanks, RuleChangeKind, SetAsideReason, Span, SpanOp,
-        VersionStatus, WriterKind,
-    },
-    banks::{names::SiteNames, shards::Shards},
-    learning::ingest::{RETIRED, is_retraction},
-    privacy::sanitize::redacted,
-    recall::{Audience, Eligibility, Library, authorship::LessonAuthor, rules::restored_from},
-    workspace::project,
 };
 
 const DEFAULT_VERSIONS: usize = 20;
@@ -26,7 +23,7 @@ const DEFAULT_RUNS: usize = 5;
 const MAX_COMPARED: usize = 200;
 
 /// Finds up to so many runs behind a version, and the number of all.
-type SupporterLookup<'a> = &'a mut dyn FnMut(&BankId, &LessonId, usize) -> ApiResult<(Vec<api::SourceRun>, usize)>;
+pub type SupporterLookup<'a> = &'a mut dyn FnMut(&BankId, &LessonId, usize) -> ApiResult<(Vec<api::SourceRun>, usize)>;
 
 impl Lessons {
     /// A caller that may not read runs has no `supporters`.

@@ -2,16 +2,14 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
+use folklore_api::{ApiResult, single_spaced};
 use folklore_fixes::tags::Tags;
+use folklore_privacy::public;
 use folklore_protocol::{Claim, Lesson, LessonId};
+use folklore_recall::triggers;
 use folklore_store::{sameness::Advice, storage::bank::BankInfo};
 
 use super::{Lessons, listing::share_project};
-use crate::{
-    api::{ApiResult, text::single_spaced},
-    privacy::readers::public,
-    recall::triggers,
-};
 
 /// The latest teachings of a bank that are compared, besides its withdrawn lessons and those of the project.
 const COMPARED_TEACHINGS: usize = 50_000;

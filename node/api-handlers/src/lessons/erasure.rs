@@ -2,10 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_api::{self as api, ApiError, ApiResult};
+use folklore_banks::{Members, ids, local_bank};
 use folklore_protocol::{
     AuthorId, BankId, Claim, Disclosure, LessonId, Record, Status,
     rulebook::{Change, Maker, Revision},
 };
+use folklore_recall::has_decisions;
 use folklore_store::{
     example::{Example, Grades},
     storage::bank::BankInfo,
@@ -14,14 +17,6 @@ use folklore_store::{
 use super::{
     Lessons,
     copies::{Copies, remaining},
-};
-use crate::{
-    api::{self, ApiError, ApiResult},
-    banks::{
-        engine::local_bank,
-        members::{Members, ids},
-    },
-    recall::decisions::has_decisions,
 };
 
 const REQUESTS_PER_COMMIT: usize = 256;
@@ -72,7 +67,7 @@ impl Lessons {
     ///
     /// The rulebook erases those of them that `may_return`. That ends if another site turns out to have written the same
     /// text from its own runs.
-    pub(in crate::memory) fn erase_all(
+    pub(crate) fn erase_all(
         &self,
         lessons: &[LessonId],
         may_return: &BTreeSet<LessonId>,

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_api::{ApiError, ApiResult, FeedbackRequest, FeedbackResponse, ReportVerdict};
 use folklore_protocol::LessonId;
 
 use super::Lessons;
-use crate::api::{ApiError, ApiResult, FeedbackRequest, FeedbackResponse, ReportVerdict};
 
 const MAX_REPORTED: usize = 256;
 

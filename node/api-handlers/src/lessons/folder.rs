@@ -9,14 +9,14 @@ mod known_places;
 mod matching;
 mod place;
 mod plan;
-pub(in crate::memory) mod text;
+pub(crate) mod text;
 
+use folklore_api::{self as api, ApiError, ApiResult, ErrorCode, TimeMs, short_id};
 use folklore_protocol::LessonId;
 use folklore_store::storage::bank::BankInfo;
 
 use self::{matching::Rules, plan::Plan};
 use super::Lessons;
-use crate::api::{self, ApiError, ApiResult, ErrorCode, TimeMs, short_id};
 
 const REMOVAL_REASON: &str = "Its file was deleted.";
 

@@ -5,29 +5,26 @@ use std::{
     collections::{BTreeMap, BTreeSet, HashSet},
 };
 
+use folklore_api::{self as api, ApiResult, MAX_TRAIL_SITES, OtherBanks, SetAsideReason, TimeMs};
+use folklore_banks::{Shards, SiteNames};
+use folklore_event_handlers::Conversations;
 use folklore_fixes::tags::Tags;
+use folklore_privacy::redacted;
 use folklore_protocol::{BankId, Lesson, LessonId, results::PassRate};
+use folklore_recall::{Audience, Parties, Recipients};
+use folklore_scope::{PLACED_TAG, TEAM_TAG, environment};
 use folklore_store::{
     catalogue::QueryOptions,
     lesson_class::{Classified, LessonMark},
     phrases,
 };
+use folklore_workspace::project;
 
 use super::{
     Lessons,
     changes::ChangeReader,
     playbooks::PlaybookReader,
     timeline::{Event, Timeline},
-};
-use crate::{
-    api::{self, ApiResult, MAX_TRAIL_SITES, OtherBanks, SetAsideReason, TimeMs},
-    banks::{names::SiteNames, shards::Shards},
-    conversations::Conversations,
-    environment,
-    privacy::sanitize::redacted,
-    recall::{Audience, Recipients, review::Parties},
-    scope::{PLACED_TAG, TEAM_TAG},
-    workspace::project,
 };
 
 const MAX_RULES: usize = 500;

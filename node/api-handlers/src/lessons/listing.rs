@@ -5,8 +5,14 @@ use std::{
     collections::{BTreeMap, BTreeSet},
 };
 
+use folklore_api::{self as api, ApiError, ApiResult, LESSON_WINDOW, LessonOrder, LessonQuery, OtherBanks, TimeMs};
+use folklore_banks::{SiteNames, to_author, to_summary};
 use folklore_fixes::tags::Tags;
+use folklore_privacy::redacted;
 use folklore_protocol::{BankId, Claim, Lesson, LessonId, Record, Standing, State};
+use folklore_recall::{Audience, LessonAuthor, Parties, Recipients, evidence_in, examples};
+use folklore_scope::personal::PERSONAL_TAG;
+use folklore_scripts::routine::{call_name, call_name_of};
 use folklore_store::{
     catalogue::{Listed, QueryOptions},
     example::{Example, agent::may_be_same},
@@ -14,19 +20,9 @@ use folklore_store::{
     sameness::Advice,
     storage::bank::BankInfo,
 };
+use folklore_workspace::project;
 
 use super::Lessons;
-use crate::{
-    api::{self, ApiError, ApiResult, LESSON_WINDOW, LessonOrder, LessonQuery, OtherBanks, TimeMs},
-    banks::{
-        names::SiteNames,
-        views::{to_author, to_summary},
-    },
-    privacy::{personal::PERSONAL_TAG, sanitize::redacted},
-    recall::{Audience, Recipients, authorship::LessonAuthor, examples, review::Parties, rules::evidence_in},
-    scripts::routine::{call_name, call_name_of},
-    workspace::project,
-};
 
 /// Lessons that are read under one hold of the catalogue's lock.
 const BATCH: usize = 250;

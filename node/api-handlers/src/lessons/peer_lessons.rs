@@ -2,17 +2,15 @@
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
+use folklore_api::{self as api, ApiError, ApiResult, MAX_PEER_LESSONS};
+use folklore_banks::{SiteNames, parse_node_id};
+use folklore_privacy::redacted;
 use folklore_protocol::{AuthorId, Lesson, LessonId, Record};
+use folklore_scope::environment::environment_of;
+use folklore_stats::{CountedLessons, LessonKey, UseCounts};
 use folklore_store::{lesson_class::Classified, storage::bank::BankInfo};
 
 use super::Lessons;
-use crate::{
-    api::{self, ApiError, ApiResult, MAX_PEER_LESSONS},
-    banks::{names::SiteNames, peers::parse_node_id},
-    environment::environment_of,
-    privacy::sanitize::redacted,
-    stats::ended_runs::{CountedLessons, LessonKey, UseCounts},
-};
 
 /// The latest lessons of a member that are read.
 const MAX_READ_LESSONS: usize = 5_000;

@@ -1,11 +1,13 @@
 //! How the API names a place.
 
-use crate::{api, privacy::sanitize::redacted, scope::Place};
+use folklore_api as api;
+use folklore_privacy::redacted;
+use folklore_scope::Place;
 
 const ID_DIGITS: usize = 16;
 
 /// `None` for the agent.
-pub(in crate::memory) fn place_label(place: &Place) -> Option<api::PlaceLabel> {
+pub(crate) fn place_label(place: &Place) -> Option<api::PlaceLabel> {
     let (kind, name) = match place {
         Place::Agent => return None,
         Place::Tools(tools) => (api::PlaceKind::Tools, tools.names().join(" and ")),

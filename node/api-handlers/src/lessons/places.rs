@@ -2,19 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use folklore_api::{self as api, ApiResult, OtherBanks};
+use folklore_event_handlers::NextConversation;
+use folklore_ingest::WaitingLesson;
 use folklore_protocol::{Lesson, LessonId};
+use folklore_recall::{AgentSetup, Audience};
+use folklore_scope::{Place, environment::environment_of};
 
 use super::{
     place_label::place_label,
     playbooks::{PlaybookReader, left_out, projects_of, waiting_lines},
-};
-use crate::{
-    api::{self, ApiResult, OtherBanks},
-    conversations::NextConversation,
-    environment::environment_of,
-    learning::ingest::WaitingLesson,
-    recall::{Audience, agent_setups::AgentSetup},
-    scope::Place,
 };
 
 /// The newest parts that are read.

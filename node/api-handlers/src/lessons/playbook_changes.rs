@@ -1,24 +1,18 @@
 //! When an agent's playbook has changed, for the trend of its costs.
 
+use folklore_api::{AgentStats, ApiResult, ChangeMark};
+use folklore_banks::Shards;
 use folklore_protocol::BankId;
 use folklore_store::{example::agent::may_be_same, lesson_class::LessonMark};
+use folklore_workspace::project;
 
 use super::{Lessons, handbook::marks_from, timeline::Timeline};
-use crate::{
-    api::{AgentStats, ApiResult, ChangeMark},
-    banks::shards::Shards,
-    workspace::project,
-};
 
 /// The newest versions of a project's playbooks that are read.
 const MAX_VERSIONS: usize = 500;
 
 impl Lessons {
-    pub(in crate::memory) fn playbook_changes(
-        &self,
-        banks: &[BankId],
-        agent: &AgentStats,
-    ) -> ApiResult<Vec<ChangeMark>> {
+    pub(crate) fn playbook_changes(&self, banks: &[BankId], agent: &AgentStats) -> ApiResult<Vec<ChangeMark>> {
         let Some(first) = agent.trend.first() else { return Ok(Vec::new()) };
         let catalogue = &*self.banks.catalogue;
         let project = project::tag(&agent.project);

@@ -1,23 +1,24 @@
 //! A project's playbooks, each as its agent gets it, with the lines that it does not get.
 
+use folklore_api::{self as api, ApiResult, OtherBanks};
+use folklore_banks::Shards;
+use folklore_event_handlers::{Conversations, NextConversation};
 use folklore_fixes::tags::Tags;
+use folklore_ingest::WaitingLesson;
+use folklore_privacy::redacted;
 use folklore_protocol::{BankId, Lesson, LessonId};
+use folklore_recall::{Candidate, may_be_persons_word};
+use folklore_run_lifecycle::{AdviceSearch, Advisor, CHARS_PER_TOKEN};
+use folklore_scope::{
+    PLACED_TAG, Place,
+    environment::{self, environment_of},
+};
+use folklore_scripts::routine::call_name;
 use folklore_store::{example::agent::may_be_same, lesson_class::Classified, phrases};
+use folklore_writer::MAX_CHARS as PLACE_CHARS;
 
 use super::{Lessons, place_label::place_label};
-use crate::{
-    advisor::{AdviceSearch, Advisor, CHARS_PER_TOKEN},
-    api::{self, ApiResult, OtherBanks},
-    banks::shards::Shards,
-    conversations::{Conversations, NextConversation},
-    environment::{self, environment_of},
-    learning::{ingest::WaitingLesson, writer::PLACE_CHARS},
-    memory::agents::{Agent, ProjectAgents},
-    privacy::sanitize::redacted,
-    recall::{Candidate, results::may_be_persons_word},
-    scope::{PLACED_TAG, Place},
-    scripts::routine::call_name,
-};
+use crate::agents::{Agent, ProjectAgents};
 
 const MAX_PLAYBOOKS: usize = 32;
 

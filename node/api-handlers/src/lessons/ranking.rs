@@ -2,18 +2,16 @@
 
 use std::cmp::Reverse;
 
+use folklore_api::{self as api, ApiResult, MAX_RANKED_LESSONS, RankedLesson};
+use folklore_privacy::redacted;
 use folklore_protocol::{
     LessonId, Outcome,
     results::{Evaluation, Finding, PassRate},
 };
+use folklore_recall::{Recipients, compact, wording};
 use folklore_store::{catalogue::QueryOptions, storage::bank::BankInfo};
 
 use super::Lessons;
-use crate::{
-    api::{self, ApiResult, MAX_RANKED_LESSONS, RankedLesson},
-    privacy::sanitize::redacted,
-    recall::{Recipients, compact, results::wording},
-};
 
 /// The lessons that are read for each list: those with the most graded runs.
 const MAX_CANDIDATES: usize = 50;
@@ -37,7 +35,7 @@ struct Candidate<'a> {
 impl Lessons {
     /// Ranks the lessons of the named bank, or of all banks that the caller can see. The hint depends on whether
     /// this site `has_grades`.
-    pub fn ranking(&self, bank: Option<&str>, has_grades: bool) -> ApiResult<api::LessonRanking> {
+    pub(crate) fn ranking(&self, bank: Option<&str>, has_grades: bool) -> ApiResult<api::LessonRanking> {
         let library = self.ingest.library();
         let banks = self.banks.preferred(bank)?;
         let mut helping = Vec::new();

@@ -1,19 +1,15 @@
 //! Applies the decision about who may read a lesson to one that is taught.
 
+use folklore_api::{self as api, ApiError, ApiResult, SupersededLesson};
+use folklore_banks::local_bank;
+use folklore_event_handlers::Conversations;
 use folklore_fixes::tags::{PROJECT_PREFIX, Tags};
+use folklore_ingest::Replaced;
+use folklore_privacy::{LessonSource, Readers, readers::PRIVATE_TAG};
+use folklore_scope::personal::{self, PERSONAL_TAG};
 use folklore_store::storage::bank::BankInfo;
 
 use super::Lessons;
-use crate::{
-    api::{self, ApiError, ApiResult, SupersededLesson},
-    banks::engine::local_bank,
-    conversations::Conversations,
-    learning::teaching::Replaced,
-    privacy::{
-        personal::{self, PERSONAL_TAG},
-        readers::{LessonSource, PRIVATE_TAG, Readers},
-    },
-};
 
 /// The bank that gets a lesson.
 pub(super) struct Destination {

@@ -1,10 +1,10 @@
 //! Makes the writer of rules respect the commands that leave no plain withdrawal.
 
+use folklore_api::ApiResult;
 use folklore_protocol::{BankId, Disclosure, LessonId};
 use folklore_store::storage::bank::BankInfo;
 
 use super::Lessons;
-use crate::api::ApiResult;
 
 impl Lessons {
     /// Call it before a person's `forget`. It sets aside this node's grades behind a current rule.

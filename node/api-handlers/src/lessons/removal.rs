@@ -2,7 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_api::{self as api, ApiError, ApiResult, RemovalEffect, supersede};
+use folklore_banks::{local_bank, to_author};
 use folklore_fixes::tags::PROJECT_PREFIX;
+use folklore_ingest::{Replaced, Stated, rewording};
+use folklore_privacy::redacted;
 use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonId, Standing};
 use folklore_store::{
     catalogue::{Listed, QueryOptions},
@@ -15,12 +19,6 @@ use super::{
     Lessons,
     listing::{projects, share_project},
     teach::PERSON,
-};
-use crate::{
-    api::{self, ApiError, ApiResult, RemovalEffect, supersede},
-    banks::{engine::local_bank, views::to_author},
-    learning::teaching::{Replaced, Stated, rewording},
-    privacy::sanitize::redacted,
 };
 
 /// A lesson in one bank.

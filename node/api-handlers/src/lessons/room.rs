@@ -1,12 +1,10 @@
 //! Tells the author of a rule when the briefing is full.
 
+use folklore_api::{OtherBanks, SupersedeResponse};
 use folklore_fixes::tags::{CORRECTION, Tags};
+use folklore_recall::Audience;
 
 use super::Lessons;
-use crate::{
-    api::{OtherBanks, SupersedeResponse},
-    recall::Audience,
-};
 
 impl Lessons {
     /// The ids of the rules that do not fit, in the bank and project of a taught lesson. `None` unless that is a rule.

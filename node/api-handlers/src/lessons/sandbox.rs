@@ -2,13 +2,11 @@
 
 use std::sync::Arc;
 
+use folklore_api::{ApiResult, SupersedeResponse};
 use folklore_protocol::LessonId;
+use folklore_sharing::MailboxLink;
 
 use super::Lessons;
-use crate::{
-    api::{ApiResult, SupersedeResponse},
-    sharing::mailbox::MailboxLink,
-};
 
 impl Lessons {
     /// A sandbox may vanish at any time, so its lesson must be on its way before the author hears of success.

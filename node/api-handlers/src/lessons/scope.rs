@@ -1,20 +1,19 @@
 //! Reads what a `teach` request says about its lesson's scope, and describes the scope of a stored lesson.
 
+use folklore_api::{ApiError, ApiResult, MCP_AGENT, SupersedeRequest};
+use folklore_banks::local_bank;
+use folklore_event_handlers::Conversations;
 use folklore_fixes::tags::{ALL_PROJECTS, CORRECTION, DECISION, FACT, PROJECT_PREFIX, Tags};
+use folklore_ingest::{ProjectSource, Role, Sharing, Stated};
 use folklore_protocol::Lesson;
+use folklore_scope::{
+    Reach, Scope, StatedScope, environment,
+    personal::{self, PERSONAL_TAG},
+};
 use folklore_store::storage::bank::BankInfo;
+use folklore_workspace::project;
 
 use super::{Lessons, readers::visit_behind, teach::is_by_agent};
-use crate::{
-    api::{ApiError, ApiResult, MCP_AGENT, SupersedeRequest},
-    banks::engine::local_bank,
-    conversations::Conversations,
-    environment,
-    learning::teaching::{ProjectSource, Role, Sharing, Stated},
-    privacy::personal::{self, PERSONAL_TAG},
-    scope::{Reach, Scope, StatedScope},
-    workspace::project,
-};
 
 impl Lessons {
     /// Turns the request's options into tags, from which the lesson's [destination](Self::destination) follows.

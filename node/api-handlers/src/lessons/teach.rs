@@ -1,26 +1,20 @@
 //! `teach`: stores a lesson or the answer to an episode, in place of the lessons that it names.
 
+use folklore_api::{
+    self as api, ApiError, ApiResult, SupersedeRequest, SupersedeResponse, dropped_code_points, supersede,
+};
+use folklore_banks::short_bank_id;
+use folklore_event_handlers::Conversations;
 use folklore_fixes::tags::{CORRECTION, PROJECT_PREFIX, Tags};
+use folklore_ingest::{MAX_REPLACED, NewVersion, ProjectLesson, Replaced, Stated, add_expiry, title};
+use folklore_privacy::{readers::PRIVATE_TAG, redacted_passages};
 use folklore_protocol::{Evidence, Outcome};
+use folklore_recall::triggers;
+use folklore_run_log::{Authored, unknown_episode};
+use folklore_scope::personal::{EXCEPTION_TAG, PERSONAL_TAG, scope_tags};
 use folklore_store::{learn::Draft, lesson_class::Classified, storage::bank::BankInfo};
 
 use super::Lessons;
-use crate::{
-    api::{self, ApiError, ApiResult, SupersedeRequest, SupersedeResponse, spelling::dropped_code_points, supersede},
-    banks::visibility::short_bank_id,
-    conversations::Conversations,
-    learning::{
-        episodes::{Authored, unknown_episode},
-        ingest::NewVersion,
-        teaching::{MAX_REPLACED, ProjectLesson, Replaced, Stated, add_expiry, title},
-    },
-    privacy::{
-        personal::{EXCEPTION_TAG, PERSONAL_TAG, scope_tags},
-        readers::PRIVATE_TAG,
-        sanitize::redacted_passages,
-    },
-    recall::triggers,
-};
 
 /// The author in the evidence of a lesson that the working agent wrote.
 const AGENT: &str = "agent";

@@ -8,11 +8,12 @@ use std::{
     sync::Arc,
 };
 
+use folklore_api::ApiResult;
+use folklore_banks::Shards;
 use folklore_protocol::{BankId, Claim, History, LessonId, Record};
+use folklore_recall::proposal_tag;
 use folklore_store::{catalogue::Catalogue, storage::bank::Store};
 use parking_lot::Mutex;
-
-use crate::{api::ApiResult, banks::shards::Shards, recall::proposals::proposal_tag};
 
 /// A pass over a bank is faster than looking up each lesson, while the bank has at most so many records for each.
 const MAX_SCANNED_PER_LESSON: usize = 8;

@@ -2,32 +2,27 @@
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
+use folklore_api::{self as api, ApiResult, MAX_TRAIL_SITES, TimeMs};
+use folklore_banks::SiteNames;
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{
     AuthorId, BankId, Claim, Evidence, Lesson, LessonId, Outcome,
     results::{Evaluation, Finding, LessonResults},
 };
+use folklore_recall::{
+    FROM_CONVERSATION, FROM_CORRECTION, FROM_PAST_CASES, LessonAuthor, LessonRecord, Recipients, reliance, wording,
+};
+use folklore_scope::{PLACED_TAG, Place};
 use folklore_store::{lesson_class::Classified, storage::bank::BankInfo};
 
 use super::{Lessons, place_label::place_label};
-use crate::{
-    api::{self, ApiResult, MAX_TRAIL_SITES, TimeMs},
-    banks::names::SiteNames,
-    recall::{
-        Recipients,
-        authorship::LessonAuthor,
-        reliance::{self, LessonRecord},
-        results::{FROM_CONVERSATION, FROM_CORRECTION, FROM_PAST_CASES, wording},
-    },
-    scope::{PLACED_TAG, Place},
-};
 
 /// The finding of a playbook's part that has no results.
 const NOT_COMPARED: &str = "not-compared";
 const WHICH_RUNS: &str = "on its subject, once their agent has reported outcomes";
 
 /// Finds the runs behind a lesson. Only a caller that may read conversations has one.
-pub(crate) type RunLookup<'a> = &'a dyn Fn(&LessonId) -> ApiResult<Vec<api::RunSummary>>;
+pub type RunLookup<'a> = &'a dyn Fn(&LessonId) -> ApiResult<Vec<api::RunSummary>>;
 
 /// One node's totals for a lesson.
 pub(super) struct Site {
@@ -126,7 +121,7 @@ impl Lessons {
         Ok(sites)
     }
 
-    /// Whether a lesson comes as a [part of a playbook](crate::recall::Selection::unrelated), for which no grade counts.
+    /// Whether a lesson comes as a part of a playbook, for which no grade counts.
     pub(super) fn is_given_whatever_the_task(&self, bank: &BankInfo, lesson: &Lesson) -> bool {
         let library = self.ingest.library();
         let is_given_whole = library.has_playbooks && library.is_fleet_bank(&bank.id);

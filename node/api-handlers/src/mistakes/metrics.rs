@@ -1,17 +1,15 @@
 //! Samples the gauges about mistakes for a scrape.
 
+use folklore_api::{ApiResult, MistakeCounts, MistakeState};
+use folklore_stats::{MAX_BANK_LABELS, MistakesSample, bank_label};
 use folklore_store::storage::bank::BankInfo;
 
 use super::{report, unresolved};
-use crate::{
-    api::{ApiResult, MistakeCounts, MistakeState},
-    memory::Services,
-    stats::metrics::{MAX_BANK_LABELS, MistakesSample, bank_label},
-};
+use crate::Services;
 
 impl Services {
     /// The text of all metrics. A bank whose mistakes cannot be read only loses those series.
-    pub(crate) fn metrics(&self) -> ApiResult<String> {
+    pub fn metrics(&self) -> ApiResult<String> {
         let mut samples = Vec::new();
         for bank in self.banks.all() {
             match sample(self, &bank) {

@@ -1,4 +1,4 @@
-//! Reports on the fleet's [mistakes](crate::mistakes), and tells the other sites about this one's.
+//! Reports on the fleet's mistakes, and tells the other sites about this one's.
 
 mod metrics;
 mod publisher;

@@ -6,18 +6,15 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_api::ApiResult;
+use folklore_pacing::{Pacer, timing};
 use folklore_protocol::BankId;
+use folklore_recall::{Entry, EntrySubject, to_claims};
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 use super::unresolved;
-use crate::{
-    activity::Pacer,
-    api::ApiResult,
-    memory::{Memory, Services},
-    recall::mistake_records::{Entry, EntrySubject, to_claims},
-    timing,
-};
+use crate::{Memory, Services};
 
 /// Every record is replicated forever, so the changes of one interval share one.
 const ROUND_INTERVAL: Duration = Duration::from_secs(2);
@@ -34,14 +31,14 @@ struct Publisher {
 
 impl Memory {
     /// Runs until `stop` is cancelled.
-    pub(crate) async fn publish_mistakes(self, stop: CancellationToken) {
+    pub async fn publish_mistakes(self, stop: CancellationToken) {
         let publisher = Arc::new(Mutex::new(Publisher::default()));
         let mut pacer = Pacer::new(timing::interval(ROUND_INTERVAL));
         let mut was_failing = false;
         while stop.run_until_cancelled(pacer.next_round(IDLE_INTERVAL)).await.is_some() {
             let started = Instant::now();
             let shared = publisher.clone();
-            let result = self.0.pool.run(&self.0, move |services| shared.lock().round(services)).await;
+            let result = self.blocking(move |services| shared.lock().round(services)).await;
             if !was_failing && let Err(error) = &result {
                 tracing::warn!(%error, "cannot tell other sites yet about this site's mistakes");
             }

@@ -2,25 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_api::{self as api, ApiResult, MemberState, MistakeCounts, MistakeState, TimeMs};
+use folklore_banks::SiteNames;
 use folklore_fixes::tags::PROJECT_PREFIX;
+use folklore_ingest::lines;
+use folklore_mistakes::{Ledger, Mistake, MistakeAgent, Mistakes};
+use folklore_privacy::redacted;
 use folklore_protocol::{AuthorId, BankId};
+use folklore_recall::{self as recall, Exposure, MistakeId, Sightings, line_body};
+use folklore_scope::{Environment, environment};
 use folklore_store::{example::agent::are_same_name, storage::bank::BankInfo};
 
 use super::unresolved;
-use crate::{
-    api::{self, ApiResult, MemberState, MistakeCounts, MistakeState, TimeMs},
-    banks::names::SiteNames,
-    environment::{self, Environment},
-    learning::lines,
-    memory::{Services, questions},
-    mistakes::{Ledger, Mistake, MistakeAgent, MistakeId, Mistakes},
-    privacy::sanitize::redacted,
-    recall::{
-        self,
-        mistake_records::{Exposure, Sightings},
-        rules::line_body,
-    },
-};
+use crate::{Services, questions};
 
 const MAX_LISTED_RUNS: usize = 20;
 const MAX_LISTED_FEEDBACK: usize = 50;
@@ -38,7 +32,7 @@ struct Reporter<'a> {
 }
 
 impl Services {
-    pub(crate) fn mistakes(&self, request: &api::MistakesRequest, shows_runs: bool) -> ApiResult<api::MistakesReport> {
+    pub fn mistakes(&self, request: &api::MistakesRequest, shows_runs: bool) -> ApiResult<api::MistakesReport> {
         let bank = self.banks.resolve(request.bank.as_deref())?;
         let reporter = Reporter::new(self, &bank, request, shows_runs);
         let ledger = reporter.mistakes.ledger(&bank.id)?;

@@ -2,14 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use folklore_api::ApiResult;
 use folklore_protocol::BankId;
+use folklore_recall::Unresolved;
+use folklore_scope::Environment;
 
-use crate::{
-    api::ApiResult,
-    environment::Environment,
-    memory::{Services, questions},
-    recall::mistake_records::Unresolved,
-};
+use crate::{Services, questions};
 
 /// How published entries spell an environment.
 pub(super) fn key(environment: Environment) -> String {

@@ -2,15 +2,12 @@
 
 use std::thread;
 
+use folklore_api::{MAX_K, short_id};
 use folklore_protocol::{LessonId, LessonKind};
+use folklore_recall::{Approvals, CandidateStatus, Eligibility};
 use folklore_store::{
     catalogue::{Catalogue, Hit, Query, QueryOptions, Recalled, RemoteHits},
-    search::recall::TASK_KINDS,
-};
-
-use crate::{
-    api::{EmptyReason, MAX_K, short_id},
-    recall::{Approvals, CandidateStatus, Eligibility},
+    search::recall::{EmptyReason, TASK_KINDS},
 };
 
 /// With at least this many hits, a second thread helps to check them for danger.

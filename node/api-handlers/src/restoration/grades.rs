@@ -1,16 +1,14 @@
 //! The part of a project's rollback that sets its grades aside, for precedents and for examples.
 
+use folklore_api::{self as api, ApiError, ApiResult};
+use folklore_banks::all_shards;
 use folklore_fixes::tags::Tags;
+use folklore_precedents::{CaseAgent, Period, SetAside};
 use folklore_protocol::{BankId, Claim};
+use folklore_recall::has_decisions;
 use folklore_store::storage::bank::BankInfo;
 
-use crate::{
-    api::{self, ApiError, ApiResult},
-    banks::shards::all_shards,
-    memory::Services,
-    precedents::{CaseAgent, Period, SetAside},
-    recall::decisions::has_decisions,
-};
+use crate::Services;
 
 /// The tags of one project. `None` stands for the grades without a project.
 pub(super) type ProjectTags = [Option<String>];

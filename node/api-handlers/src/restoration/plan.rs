@@ -2,18 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use folklore_api::{ApiResult, short_id};
+use folklore_privacy::is_automatic;
 use folklore_protocol::{BankId, Claim, Disclosure, Evidence, History, Lesson, LessonId, Record, rulebook::Status};
+use folklore_recall::{evidence_in, proposal_tag, written_ms};
 use folklore_store::{catalogue::Catalogue, lesson_class::Classified};
 
-use crate::{
-    api::{ApiResult, short_id},
-    memory::Services,
-    privacy::sanitize::is_automatic,
-    recall::{
-        proposals::proposal_tag,
-        rules::{evidence_in, written_ms},
-    },
-};
+use crate::Services;
 
 /// A version whose claim has followed it later than this had waited for an approval.
 const MAX_CLAIM_DELAY_MS: u64 = 1_000;
@@ -181,7 +176,7 @@ impl Planner<'_> {
         Ok(times.into_iter().min())
     }
 
-    /// Whether a version needed no approval, or got it. [`Approvals`](crate::recall::Approvals) knows that only of
+    /// Whether a version needed no approval, or got it. `Approvals` knows that only of
     /// current ones.
     fn is_released(&self, id: &LessonId) -> ApiResult<bool> {
         let Services { ingest, teacher, .. } = self.services;

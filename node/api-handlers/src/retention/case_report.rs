@@ -1,12 +1,11 @@
-//! Says what a retention policy means for the cases for [precedents](crate::precedents).
+//! Says what a retention policy means for the cases for precedents.
 
 use std::{collections::BTreeSet, time::Duration};
 
+use folklore_api::{ApiResult, CaseRetention, RetentionRequest};
+use folklore_precedents::{CaseId, MAX_AGE, MAX_CASES_OF_AGENT};
+
 use super::{Location, Retention};
-use crate::{
-    api::{ApiResult, CaseRetention, RetentionRequest},
-    precedents::{CaseId, MAX_AGE, MAX_CASES_OF_AGENT},
-};
 
 impl Retention {
     /// What the request would do to the cases. `None` if the site has none and keeps none.

@@ -1,17 +1,14 @@
-//! The upkeep of the cases for [precedents](crate::precedents): their age, their number, and their accuracy.
+//! The upkeep of the cases for precedents: their age, their number, and their accuracy.
 
 use std::time::{Duration, Instant};
 
+use folklore_api::ApiResult;
+use folklore_pacing::{Pacer, timing};
+use folklore_precedents::{CaseOrigin, KeptPrecedent, MAX_AGE};
 use tokio::task::spawn_blocking;
 use tokio_util::sync::CancellationToken;
 
 use super::Retention;
-use crate::{
-    activity::Pacer,
-    api::ApiResult,
-    precedents::{CaseOrigin, KeptPrecedent, MAX_AGE},
-    timing,
-};
 
 const ROUND_INTERVAL: Duration = Duration::from_millis(500);
 const SWEEP_INTERVAL: Duration = Duration::from_secs(600);
@@ -43,7 +40,7 @@ impl Retention {
     }
 
     /// How long a case is kept. That of a conversation also goes with a limit that the operator has set for those.
-    pub fn case_age(&self) -> Duration {
+    pub(crate) fn case_age(&self) -> Duration {
         let limit = self.policy().keep_seconds.filter(|_| self.binds_cases());
         limit.map_or(MAX_AGE, |seconds| MAX_AGE.min(Duration::from_secs(seconds.get())))
     }

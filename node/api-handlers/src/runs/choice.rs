@@ -1,16 +1,14 @@
 //! Decides which run a `resume` request means.
 
+use folklore_api::{ApiError, ApiResult};
+use folklore_banks::{Banks, stored_names::given_name};
+use folklore_formats::brief;
+use folklore_scope::Environment;
 use folklore_store::storage::runs::log::{RunError, RunInfo};
 
 use super::{
     failover::{Found, Search, State, Wanted},
     lookup::{only_one, open_runs_of_task},
-};
-use crate::{
-    api::{ApiError, ApiResult},
-    banks::{service::Banks, stored_names::given_name},
-    environment::Environment,
-    privacy::sanitize::brief,
 };
 
 /// The wanted run, if it is open and stays on this node.

@@ -2,6 +2,11 @@
 //!
 //! A conversation has no lease, which `step` and `end` need. The continuation is never shared, like its conversation.
 
+use folklore_api::{self as api, ApiError, ApiResult, ErrorCode, ResumeRequest, ResumeResponse};
+use folklore_banks::RunQuery;
+use folklore_event_handlers::{ConversationHandover, Conversations};
+use folklore_privacy::redacted;
+use folklore_scope::Environment;
 use folklore_store::{
     run::Run,
     storage::runs::{
@@ -11,14 +16,7 @@ use folklore_store::{
 };
 
 use super::{Runs, lookup::name_to_store};
-use crate::{
-    api::{self, ApiError, ApiResult, ErrorCode, ResumeRequest, ResumeResponse},
-    banks::grade_questions::RunQuery,
-    conversations::{ConversationHandover, Conversations},
-    environment::Environment,
-    memory::run_names::{self, Asker, continuation_id},
-    privacy::sanitize::redacted,
-};
+use crate::run_names::{self, Asker, continuation_id};
 
 /// The digits of its id that name a continuation which cannot have its conversation's name.
 const NAME_DIGITS: usize = 12;

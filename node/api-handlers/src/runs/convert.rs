@@ -1,24 +1,21 @@
 //! Converts run logs to finished runs and to their API form.
 
+use folklore_api::{self as api, ApiError, ApiResult, TimeMs};
 use folklore_fixes::failure;
+use folklore_privacy::{Redactions, redacted};
 use folklore_protocol::{
     Outcome,
     canonical::{self, Lines, normalise, shorten},
 };
+use folklore_recall::kind_of_work::work_tags;
+use folklore_scope::environment::environment_of;
+use folklore_scripts::is_inner;
 use folklore_store::{
     run::{Run, RunOutcome, RunStatus, Step, digest_hex, elide},
     storage::runs::{
         MAX_RUN_BYTES,
         log::{Branch, Checkpoint, Lease, MAX_STEP_BYTES, Recorded, RunError, RunInfo},
     },
-};
-
-use crate::{
-    api::{self, ApiError, ApiResult, TimeMs},
-    environment::environment_of,
-    privacy::sanitize::{Redactions, redacted},
-    recall::kind_of_work::work_tags,
-    scripts::inner_steps::is_inner,
 };
 
 const TASK_EXCERPT_BYTES: usize = 200;

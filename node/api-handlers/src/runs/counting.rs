@@ -2,27 +2,24 @@
 
 use std::collections::HashSet;
 
+use folklore_api::ApiResult;
+use folklore_precedents::Precedent;
 use folklore_protocol::{LessonId, Outcome};
+use folklore_recall::{TrialRun, kind_of_work::work_tags};
+use folklore_stats::{EndedKind, EndedRun};
 use folklore_store::storage::runs::log::RunInfo;
+use folklore_workspace::project;
 
 use super::Runs;
-use crate::{
-    api::ApiResult,
-    learning::live_run,
-    precedents::Precedent,
-    recall::{kind_of_work::work_tags, results::TrialRun},
-    stats::ended_runs::{EndedKind, EndedRun},
-    workspace::project,
-};
 
 impl Runs {
     /// The examples that a run was given, while it is open or has just ended.
-    pub(in crate::memory) fn given_examples(&self, info: &RunInfo) -> ApiResult<Vec<LessonId>> {
+    pub(crate) fn given_examples(&self, info: &RunInfo) -> ApiResult<Vec<LessonId>> {
         self.live_runs.with_recorded(info, |run| Ok(run.session().given_examples()))
     }
 
     /// Likewise, its precedents.
-    pub(in crate::memory) fn given_precedents(&self, info: &RunInfo) -> ApiResult<Vec<Precedent>> {
+    pub(crate) fn given_precedents(&self, info: &RunInfo) -> ApiResult<Vec<Precedent>> {
         self.live_runs.with_recorded(info, |run| Ok(run.session().given_precedents()))
     }
 
@@ -45,7 +42,8 @@ impl Runs {
     /// The row of a run that has ended, or ends now.
     pub(super) fn row_of(&self, info: &RunInfo, outcome: Outcome) -> ApiResult<EndedRun> {
         let id = info.id.to_string();
-        let row = self.live_runs.with_recorded(info, |run| Ok(live_run::row_of(run.session(), id, info.bank)))?;
+        let row =
+            self.live_runs.with_recorded(info, |run| Ok(folklore_run_log::row_of(run.session(), id, info.bank)))?;
         Ok(EndedRun {
             kind: if self.failover.successor(info)?.is_some() { EndedKind::Replaced } else { EndedKind::Recorded },
             at_ms: info.ended.map_or_else(|| self.ingest.now_ms(), |ended| ended.at_ms),
@@ -58,7 +56,7 @@ impl Runs {
     }
 
     /// Indexes the ended runs whose ids are not `known`. The index is the node's, so the caller's view does not apply.
-    pub(in crate::memory) fn backfill_index(&self, known: &HashSet<&str>) -> ApiResult<()> {
+    pub(crate) fn backfill_index(&self, known: &HashSet<&str>) -> ApiResult<()> {
         let mut runs = self.banks.store.runs_here();
         runs.retain(|info| !known.contains(info.id.to_string().as_str()));
         runs.iter().try_for_each(|info| self.index_ended(info))

@@ -1,6 +1,20 @@
 //! Translates the end of a recorded run for [`end_run`], and likewise a grade that comes after that end.
 
+use folklore_api::{self as api, ApiError, ApiResult, EndResponse, Grade, NO_AUTHOR};
+use folklore_banks::{
+    archive::{self, run_in_bank},
+    stored_names::given_name,
+};
+use folklore_events::parse_digest;
+use folklore_ingest::{GradedRun, LiveCase};
+use folklore_model_jobs::{RunFacts, plan_jobs};
+use folklore_precedents::CaseOrigin;
+use folklore_privacy::{Redactions, recorded_name};
 use folklore_protocol::{BankId, LessonId, Outcome, RunDigest};
+use folklore_recall::TrialRun;
+use folklore_run_lifecycle::{FinishedRun, RunEnd, RunTally, end_run};
+use folklore_run_log::{RunSetup, file_id as open_file_of};
+use folklore_stats::RunKey;
 use folklore_store::{
     run::{MAX_REASON_BYTES, Run, digest_hex, elide},
     storage::{
@@ -8,29 +22,11 @@ use folklore_store::{
         runs::log::{Checkpoint, EndOfRun, Lease, MAX_STEP_BYTES, RunError, RunInfo},
     },
 };
+use folklore_writer::CapturedRun;
 
 use super::{
     Runs,
     convert::{finished, repeated_end, to_outcome},
-};
-use crate::{
-    api::{self, ApiError, ApiResult, EndResponse, Grade, NO_AUTHOR},
-    banks::{
-        archive::{self, run_in_bank},
-        stored_names::given_name,
-    },
-    conversations::run_names::parse_digest,
-    learning::{
-        ending::{FinishedRun, RunEnd, RunTally, end_run},
-        ingest::{GradedRun, LiveCase},
-        job_plan::{RunFacts, plan_jobs},
-        live_run::{RunSetup, open_file_of},
-        writer::CapturedRun,
-    },
-    precedents::CaseOrigin,
-    privacy::{run_policy::recorded_name, sanitize::Redactions},
-    recall::results::TrialRun,
-    stats::run_ledger::RunKey,
 };
 
 /// A recorded or imported run that is about to get its grade.
@@ -61,7 +57,7 @@ enum Occasion {
 
 impl Runs {
     /// Gives a checked grade to the run with this handle or digest, and ends the run if it is open.
-    pub fn grade(&self, run: String, mut grade: Grade) -> ApiResult<api::InBank<EndResponse>> {
+    pub(crate) fn grade(&self, run: String, mut grade: Grade) -> ApiResult<api::InBank<EndResponse>> {
         let request = grade.to_end_request(run);
         let is_review = self.for_writer(&grade).corrects() || grade.replaces_corrections();
         let is_own_end = !is_review && self.is_agents_own_end(&request)?;
@@ -364,7 +360,7 @@ impl Runs {
 }
 
 /// The latest outcome of a run that has ended. Its log has only the first.
-pub(in crate::memory) fn current_outcome(store: &Store, run: &RunInfo) -> Option<Outcome> {
+pub(crate) fn current_outcome(store: &Store, run: &RunInfo) -> Option<Outcome> {
     run.ended.map(|ended| store.run_outcome(&ended.digest).unwrap_or(ended.outcome))
 }
 

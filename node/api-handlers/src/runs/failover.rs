@@ -5,7 +5,13 @@ mod search;
 
 use std::sync::Arc;
 
+use folklore_api::{ApiError, ApiResult, ErrorCode};
+use folklore_banks::{
+    Banks, End, Handover, HandoverChain, RecordedBranch, Takeover, branch_id, confirm_deletion, wait,
+};
+use folklore_ingest::Ingest;
 use folklore_protocol::{AuthorId, BankId, Event, attempts::TaskName, run_log::RunKey};
+use folklore_recall::Deliveries;
 use folklore_store::storage::runs::{
     log::{Checkpoint, Lease, MAX_OPEN_RUNS, MAX_RUN_NAME_BYTES, NewRun, RunId, RunInfo},
     state::STATE_PREFIX,
@@ -13,17 +19,6 @@ use folklore_store::storage::runs::{
 use parking_lot::Mutex;
 
 pub(super) use self::search::{Found, Search, State, Wanted};
-use crate::{
-    api::{ApiError, ApiResult, ErrorCode},
-    banks::{
-        blocking::wait,
-        handovers::{End, Handover, HandoverChain, RecordedBranch, Takeover, branch_id},
-        run_copies::confirm_deletion,
-        service::Banks,
-    },
-    learning::ingest::Ingest,
-    recall::deliveries::Deliveries,
-};
 
 /// The digits of a run's id that are appended to a name which is taken.
 const SUFFIX_DIGITS: usize = 8;
@@ -34,11 +29,11 @@ pub(super) fn recorded_name(key: &str) -> TaskName {
 }
 
 pub(crate) struct Failover {
-    pub(in crate::memory) ingest: Ingest,
-    pub(in crate::memory) banks: Arc<Banks>,
-    pub(in crate::memory) deliveries: Arc<Deliveries>,
+    pub(crate) ingest: Ingest,
+    pub(crate) banks: Arc<Banks>,
+    pub(crate) deliveries: Arc<Deliveries>,
     /// Keeps two requests from taking the same run over side by side.
-    pub(in crate::memory) taking_over: Arc<Mutex<()>>,
+    pub(crate) taking_over: Arc<Mutex<()>>,
 }
 
 impl Failover {
@@ -47,7 +42,7 @@ impl Failover {
     }
 
     /// The branch that has replaced a run or a copy, as far as this node knows.
-    pub(in crate::memory) fn successor(&self, run: &RunInfo) -> ApiResult<Option<RecordedBranch>> {
+    pub(crate) fn successor(&self, run: &RunInfo) -> ApiResult<Option<RecordedBranch>> {
         if !run.shared {
             return Ok(None);
         }

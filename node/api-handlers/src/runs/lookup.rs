@@ -1,16 +1,13 @@
 //! Finds open runs, and copies of peers' runs, by name, id or task.
 
+use folklore_api::{ApiError, ApiResult};
+use folklore_banks::{Banks, stored_names::marked_name};
+use folklore_privacy::redacted;
+use folklore_scope::Environment;
 use folklore_store::{
     redact::{Classes, redact},
     run::{self, Run},
     storage::runs::log::RunInfo,
-};
-
-use crate::{
-    api::{ApiError, ApiResult},
-    banks::{service::Banks, stored_names::marked_name},
-    environment::Environment,
-    privacy::sanitize::redacted,
 };
 
 /// The stored name that a run with this given name has in an environment, or would get there.

@@ -1,15 +1,13 @@
 //! Translates the usage that a recorded run's agent reports for the run's meter.
 
-use folklore_formats::usage::call_id;
+use folklore_api::{self as api, ApiError, ApiResult, TimeMs};
+use folklore_formats::usage::{UsageByModel, call_id};
+use folklore_run_log::ReportedCall;
+use folklore_stats::Measured;
 use folklore_store::storage::runs::log::RunInfo;
 use serde_json::Value;
 
 use super::Runs;
-use crate::{
-    api::{self, ApiError, ApiResult, TimeMs, UsageByModel},
-    learning::live_run::{self, ReportedCall},
-    stats::cost::Measured,
-};
 
 const UNREADABLE_USAGE: &str = "'usage' has no token counts: pass the usage object of the model's response as it is, \
                                 or {\"input_tokens\": N, \"cached_input_tokens\": N, \"output_tokens\": N}";
@@ -61,11 +59,11 @@ impl Runs {
     }
 
     /// What a run has cost so far. `None` for another node's run, a state log, and one that ended unmeasured.
-    pub(in crate::memory) fn measured(&self, info: &RunInfo) -> ApiResult<Option<Measured>> {
+    pub(crate) fn measured(&self, info: &RunInfo) -> ApiResult<Option<Measured>> {
         match info.ended {
             _ if info.copy_of.is_some() || info.is_state() => Ok(None),
             Some(ended) => Ok(self.ingest.usage().turns.finished(&ended.digest)),
-            None => self.live_runs.with_recorded(info, |run| Ok(live_run::measured(run.session()))),
+            None => self.live_runs.with_recorded(info, |run| Ok(folklore_run_log::measured(run.session()))),
         }
     }
 }

@@ -1,6 +1,6 @@
 //! State logs: the exact bytes of a framework's checkpointer, stored, copied and taken over as runs.
 //!
-//! Clients of release 0.1.1 use them, and later ones import them into [threads](crate::memory::threads).
+//! Clients of release 0.1.1 use them, and later ones import them into [threads](crate::threads).
 //!
 //! Clients hold no lease. Each write names the version that it follows (compare-and-swap), and takes the run over if
 //! another node has it. Replacing a log's entries starts a branch too, which is how a log outlasts a run's limits.
@@ -16,7 +16,12 @@ use std::{
 };
 
 use data_encoding::BASE64;
+use folklore_api::{self as api, ApiError, ApiResult, ErrorCode, MAX_STATE_ENTRY_BYTES};
+use folklore_banks::{Banks, ThreadLimit, local_bank::is_local};
+use folklore_config::refuse_secret;
+use folklore_ingest::Ingest;
 use folklore_protocol::{BankId, Outcome};
+use folklore_recall::Deliveries;
 use folklore_store::storage::{
     bank::BankInfo,
     runs::{
@@ -31,13 +36,6 @@ use super::{
     failover::{Failover, Found, State, Wanted, with_suffix},
     run_id,
 };
-use crate::{
-    api::{self, ApiError, ApiResult, ErrorCode, MAX_STATE_ENTRY_BYTES},
-    banks::{blocking::ThreadLimit, engine::local_bank::is_local, service::Banks},
-    config::home::refuse_secret,
-    learning::ingest::Ingest,
-    recall::deliveries::Deliveries,
-};
 
 /// What lists of runs show as the task.
 const TASK: &str = "Saved state of an agent";
@@ -46,11 +44,11 @@ const NAME_DIGITS: usize = 16;
 /// The pauses between searches while the record of a takeover is on its way.
 const SEARCH_PAUSES: [Duration; 3] = [Duration::from_millis(100), Duration::from_millis(500), Duration::from_secs(2)];
 
-pub(crate) struct States {
-    pub(in crate::memory) ingest: Ingest,
-    pub(in crate::memory) banks: Arc<Banks>,
-    pub(in crate::memory) failover: Arc<Failover>,
-    pub(in crate::memory) deliveries: Arc<Deliveries>,
+pub struct States {
+    pub(crate) ingest: Ingest,
+    pub(crate) banks: Arc<Banks>,
+    pub(crate) failover: Arc<Failover>,
+    pub(crate) deliveries: Arc<Deliveries>,
 }
 
 /// Whether a key has a state log, as far as this node knows without asking.
@@ -122,7 +120,7 @@ impl States {
         Ok(api::StateList { states: states.collect() })
     }
 
-    pub(in crate::memory) fn logs_with(&self, bank: BankId, key: &str) -> ApiResult<StateLogs> {
+    pub(crate) fn logs_with(&self, bank: BankId, key: &str) -> ApiResult<StateLogs> {
         let stored = self.banks.store.state_logs(&bank, key);
         Ok(if stored.iter().any(|run| run.shared) || !self.registered(bank, key)?.is_empty() {
             StateLogs::Shared
@@ -134,23 +132,23 @@ impl States {
     }
 
     /// The open logs of a bank on this node, including copies.
-    pub(in crate::memory) fn logs_in(&self, bank: BankId) -> Vec<RunInfo> {
+    pub(crate) fn logs_in(&self, bank: BankId) -> Vec<RunInfo> {
         self.stored().filter(|run| run.bank == bank).collect()
     }
 
     /// The entries of one of [`Self::logs_in`], in base64.
-    pub(in crate::memory) fn entries_here(&self, run: &RunInfo) -> ApiResult<Vec<String>> {
+    pub(crate) fn entries_here(&self, run: &RunInfo) -> ApiResult<Vec<String>> {
         let (_, entries) = self.load(&Log { info: run.clone(), found: None })?;
         Ok(entries.into_iter().map(|entry| entry.data).collect())
     }
 
     /// The number of logs that count towards the limit.
-    pub(in crate::memory) fn own_count(&self) -> usize {
+    pub(crate) fn own_count(&self) -> usize {
         let runs = self.banks.store.runs_here().into_iter();
         runs.filter(|run| run.is_state() && run.copy_of.is_none() && run.ended.is_none()).count()
     }
 
-    pub(in crate::memory) fn bank(&self, name: Option<&str>) -> ApiResult<BankInfo> {
+    pub(crate) fn bank(&self, name: Option<&str>) -> ApiResult<BankInfo> {
         let bank = self.banks.resolve(name)?;
         if name.is_some() && bank.is_public() {
             return Err(ApiError::refused("a public bank does not copy saved state: name a private bank, or none"));

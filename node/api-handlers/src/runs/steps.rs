@@ -1,20 +1,18 @@
-//! Translates a recorded run's step for its [`LiveRun`](crate::learning::live_run::LiveRun), before and after the bank
+//! Translates a recorded run's step for its `LiveRun`, before and after the bank
 //! commits it.
 
+use folklore_api::{self as api, ApiResult};
+use folklore_privacy::{Redactions, is_masked_form, mask_pending_script};
+use folklore_recall::TrialRun;
+use folklore_run_log::{LiveRun, StepFacts};
+use folklore_scope::Host;
+use folklore_stats::ErrorSource;
 use folklore_store::{
     run::{self, Run, Step},
     storage::runs::log::{Checkpoint, RunInfo},
 };
 
 use super::{Runs, convert::to_run, lookup::redacted_classes};
-use crate::{
-    api::{self, ApiResult},
-    learning::live_run::{LiveRun, StepFacts},
-    privacy::sanitize::{Redactions, is_masked_form, mask_pending_script},
-    recall::results::TrialRun,
-    scope::Host,
-    stats::errors::ErrorSource,
-};
 
 impl Runs {
     /// Masks the typed passwords in a step, and durably keeps its rejection and the calls of its script.
@@ -98,7 +96,7 @@ impl Runs {
     }
 
     /// Like [`to_run`], with the inner calls.
-    pub(in crate::memory) fn whole_run(&self, checkpoint: Checkpoint) -> ApiResult<Run> {
+    pub(crate) fn whole_run(&self, checkpoint: Checkpoint) -> ApiResult<Run> {
         let info = checkpoint.info.clone();
         let mut run = to_run(checkpoint);
         let steps = std::mem::take(&mut run.steps);

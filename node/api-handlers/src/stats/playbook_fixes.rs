@@ -3,19 +3,18 @@
 
 use std::cell::OnceCell;
 
+use folklore_api::RepeatedError;
 use folklore_fixes::{ToolError, tags::Tags};
 use folklore_protocol::{BankId, Lesson, LessonId, State};
+use folklore_scope::{
+    Place,
+    environment::{self, environment_of, names_project},
+};
 use folklore_store::{
     catalogue::Catalogue,
     lesson_class::{Classified, LessonMark},
 };
-
-use crate::{
-    api::RepeatedError,
-    environment::{self, environment_of, names_project},
-    scope::Place,
-    workspace::project,
-};
+use folklore_workspace::project;
 
 /// The newest parts that are searched.
 const MAX_PARTS: usize = 5_000;

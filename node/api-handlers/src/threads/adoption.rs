@@ -4,15 +4,13 @@
 //! were. Those stay production's. Another environment that uses such a key goes on from a copy of what the thread had
 //! at the upgrade, so it loses nothing, and neither sees nor changes what production adds.
 
+use folklore_api::ApiResult;
+use folklore_banks::{LogError, Space, ThreadLog};
 use folklore_protocol::thread::{Content, ThreadItem, ThreadKey};
 
 use super::{
     Target, Threads, invalid,
     write::{Batch, Order},
-};
-use crate::{
-    api::ApiResult,
-    banks::threads::{LogError, Space, ThreadLog},
 };
 
 /// The store setting that holds the time of the upgrade. It is 0 if the home had no thread then.

@@ -1,18 +1,16 @@
 //! Lists and counts threads, for clients, `status`, `doctor` and the metrics.
 
+use folklore_api::{self as api, ApiResult, Check, MAX_THREAD_PAGE};
+use folklore_banks::{
+    Space,
+    stored_names::{given_key, thread_prefix},
+    wait,
+};
+use folklore_formats::brief;
 use folklore_protocol::{BankId, thread::ThreadKey};
 use folklore_store::storage::{bank::BankInfo, runs::state::MAX_STATE_LOGS};
 
 use super::{Threads, bad_cursor, can_share, page_size};
-use crate::{
-    api::{self, ApiResult, Check, MAX_THREAD_PAGE},
-    banks::{
-        blocking::wait,
-        stored_names::{given_key, thread_prefix},
-        threads::Space,
-    },
-    privacy::sanitize::brief,
-};
 
 /// `doctor` announces the limit on state logs from this many on.
 const MANY_STATE_LOGS: usize = MAX_STATE_LOGS / 5 * 4;
@@ -80,7 +78,7 @@ impl Threads {
     }
 
     /// Over the visible banks. Also returns how many of those with too few copies are overdue.
-    pub fn counts(&self) -> ApiResult<(api::ThreadCounts, u64)> {
+    pub(crate) fn counts(&self) -> ApiResult<(api::ThreadCounts, u64)> {
         let mut counts = api::ThreadCounts::default();
         let mut overdue = 0;
         let Some(store) = self.banks.engine.threads() else { return Ok((counts, overdue)) };
@@ -97,7 +95,7 @@ impl Threads {
     }
 
     /// The checks of `doctor`. A node without threads has none.
-    pub fn checks(&self) -> ApiResult<Vec<Check>> {
+    pub(crate) fn checks(&self) -> ApiResult<Vec<Check>> {
         let mut checks = Vec::from_iter(self.check_state_logs());
         if self.banks.engine.threads().is_none() {
             return Ok(checks);

@@ -3,17 +3,12 @@
 use std::collections::BTreeSet;
 
 use data_encoding::BASE64;
+use folklore_api::{self as api, ApiError, ApiResult};
+use folklore_banks::{LogError, Space, ThreadLimit, ThreadLog};
 use folklore_protocol::thread::{Address, Content, ItemId, Payload, Rank, ThreadItem};
 
 use super::{Threads, bad_cursor, page_size, parse_id, parse_ids};
-use crate::{
-    api::{self, ApiError, ApiResult},
-    banks::{
-        blocking::ThreadLimit,
-        threads::{LogError, Space, ThreadLog},
-    },
-    memory::runs::StateLogs,
-};
+use crate::runs::StateLogs;
 
 /// A page's checkpoints end at this size, and so do its chunks.
 const PAGE_BYTES: usize = 4 << 20;

@@ -2,20 +2,12 @@
 
 use std::time::{Duration, Instant};
 
+use folklore_api::ApiResult;
+use folklore_banks::{LastEntry, LogError, RunQuestion, Space, await_first_sync, decode_reply, wait};
+use folklore_pacing::timing;
 use folklore_protocol::Contact;
 
 use super::{Target, Threads, can_share};
-use crate::{
-    api::ApiResult,
-    banks::{
-        blocking::wait,
-        engine::decode_reply,
-        run_copies::await_first_sync,
-        run_questions::RunQuestion,
-        threads::{LastEntry, LogError, Space},
-    },
-    timing,
-};
 
 /// A survey takes this long only if a member has vanished and its neighbours have not noticed yet.
 const SURVEY_TIMEOUT_MS: u64 = 2_000;

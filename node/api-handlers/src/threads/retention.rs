@@ -2,21 +2,15 @@
 
 use std::{sync::Arc, time::Duration};
 
+use folklore_api::ApiResult;
+use folklore_banks::{LogError, Space, ThreadLog, wait};
+use folklore_pacing::{Pacer, timing};
 use folklore_protocol::{Contact, thread::ThreadKey};
 use folklore_store::storage::bank::BankInfo;
 use tokio::task::spawn_blocking;
 use tokio_util::sync::CancellationToken;
 
 use super::{Target, Threads};
-use crate::{
-    activity::Pacer,
-    api::ApiResult,
-    banks::{
-        blocking::wait,
-        threads::{LogError, Space, ThreadLog},
-    },
-    timing,
-};
 
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 const IDLE_SWEEP_INTERVAL: Duration = Duration::from_secs(3600);

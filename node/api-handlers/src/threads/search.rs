@@ -3,19 +3,17 @@
 use std::{collections::BTreeSet, path::PathBuf};
 
 use data_encoding::BASE64;
+use folklore_api::ApiResult;
+use folklore_banks::{LogError, Space, ThreadLog};
 use folklore_protocol::thread::{ItemId, Payload, ThreadItem, ThreadKey};
 use folklore_store::storage::bank::BankInfo;
 
 use super::{Target, Threads, envelope};
-use crate::{
-    api::ApiResult,
-    banks::threads::{LogError, Space, ThreadLog},
-};
 
 /// An error names only this many of the encrypted threads.
 const MAX_NAMED: usize = 3;
 
-pub(in crate::memory) struct FoundThread {
+pub(crate) struct FoundThread {
     bank: BankInfo,
     pub key: ThreadKey,
     /// `None` for a state log.
@@ -25,7 +23,7 @@ pub(in crate::memory) struct FoundThread {
 }
 
 #[derive(Default)]
-pub(in crate::memory) struct FoundThreads {
+pub(crate) struct FoundThreads {
     pub threads: Vec<FoundThread>,
     /// What could not be searched, and why.
     pub left: Vec<String>,
@@ -38,7 +36,7 @@ enum Reading {
 }
 
 impl Threads {
-    pub(in crate::memory) fn with_text(&self, matches: impl Fn(&str) -> bool) -> ApiResult<FoundThreads> {
+    pub(crate) fn with_text(&self, matches: impl Fn(&str) -> bool) -> ApiResult<FoundThreads> {
         let matches = |bytes: &[u8]| matches(&String::from_utf8_lossy(bytes));
         let mut found = FoundThreads::default();
         let mut encrypted = Vec::new();
@@ -84,7 +82,7 @@ impl Threads {
     }
 
     /// Deletes it at every member. A thread with the same key in the bank's other space may be another customer's.
-    pub(in crate::memory) fn delete_found(&self, FoundThread { bank, key, space, .. }: &FoundThread) -> ApiResult<()> {
+    pub(crate) fn delete_found(&self, FoundThread { bank, key, space, .. }: &FoundThread) -> ApiResult<()> {
         let target = Target { bank: bank.clone(), key: key.clone(), shares: space.is_some_and(|it| it.is_shared) };
         if target.shares {
             self.ingest.check_may_write(&bank.id)?;

@@ -3,15 +3,13 @@
 use std::collections::BTreeMap;
 
 use data_encoding::BASE64;
+use folklore_api::{self as api, ApiError, ApiResult, ErrorCode};
+use folklore_banks::{Locked, LogError, Space, ThreadLog};
+use folklore_config::refuse_secret;
 use folklore_protocol::thread::{Address, Content, ItemId, MAX_DROPPED, Payload, ThreadEntry, ThreadIndex, ThreadItem};
 
 use super::{Target, Threads, invalid, parse_id, parse_ids};
-use crate::{
-    api::{self, ApiError, ApiResult, ErrorCode},
-    banks::threads::{Locked, LogError, Space, ThreadLog},
-    config::home::refuse_secret,
-    memory::runs::StateLogs,
-};
+use crate::runs::StateLogs;
 
 /// The items that are held in memory while a thread is being shared.
 const ITEMS_PER_BATCH: usize = 128;

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use folklore_api::{ApiError, ApiResult, AppliedPlan};
+use folklore_ingest::Replaced;
 use folklore_protocol::{Claim, LessonId};
 
 use super::{
@@ -9,10 +11,6 @@ use super::{
     pass::Pass,
     plan::{Action, Change, CheckedPlan},
     survey::{Concern, Survey},
-};
-use crate::{
-    api::{ApiError, ApiResult, AppliedPlan},
-    learning::teaching::Replaced,
 };
 
 /// Begins the reason of a removal. It is stored in signed records, so never edit it.

@@ -1,15 +1,13 @@
 //! Cuts the next batch from the nominated lessons, and words it for a model.
 
+use folklore_api::{NominatedLesson, short_id};
 use folklore_fixes::tags::Tags;
 use folklore_protocol::LessonDraft;
+use folklore_recall::{compact::quote, redacted};
+use folklore_scope::Reach;
 use folklore_store::run::one_line;
 
 use super::survey::{Survey, SurveyedLesson};
-use crate::{
-    api::{NominatedLesson, short_id},
-    recall::{compact::quote, redacted},
-    scope::Reach,
-};
 
 pub(super) const INSTRUCTIONS: &str = include_str!("instructions.txt");
 /// With the instructions, a batch stays below the 30,000 characters at which coding agents cut a command's output.

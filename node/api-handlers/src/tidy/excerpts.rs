@@ -6,18 +6,13 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_api::short_id;
+use folklore_privacy::redacted;
 use folklore_protocol::canonical::shorten;
+use folklore_recall::compact::quote;
+use folklore_workspace::{Project, anchors, instructions, named_in, read_git};
 
 use super::{batch::Batch, survey::SurveyedLesson};
-use crate::{
-    api::short_id,
-    privacy::sanitize::redacted,
-    recall::compact::quote,
-    workspace::{
-        notes,
-        project::{Project, anchors, read_git},
-    },
-};
 
 const MAX_NAMES: usize = 8;
 const MIN_NAME_BYTES: usize = 4;
@@ -43,7 +38,7 @@ pub(super) fn excerpts(project: &Project, batch: &Batch<'_>, room: usize) -> Opt
         Tree { root: &project.root, files: listing.split('\0').collect(), deadline: Instant::now() + TIME_LIMIT };
     let mut text = section("Folders, with their numbers of files", &tree.folders(), room / PARTS);
     if batch.entries().any(SurveyedLesson::is_often_needed) {
-        text += &section("AGENTS.md and its like", &notes::instructions(project), room / PARTS);
+        text += &section("AGENTS.md and its like", &instructions(project), room / PARTS);
     }
     let doubtful: Vec<_> = batch.entries().filter(|entry| entry.concerns.iter().any(|it| it.is_doubt())).collect();
     let manifests: Vec<_> =
@@ -132,7 +127,7 @@ impl Tree<'_> {
 fn names(entry: &SurveyedLesson) -> Vec<String> {
     let content = &entry.lesson.content;
     let lacking = entry.lacking.iter().map(|it| it.anchor.clone());
-    let encoded = anchors::encode(&Vec::from_iter(lacking.chain(anchors::named_in(content))));
+    let encoded = anchors::encode(&Vec::from_iter(lacking.chain(named_in(content))));
     let anchors = encoded.iter().filter_map(|anchor| anchor.split_once(':')).map(|(_, name)| name);
     let spans = content.split('`').skip(1).step_by(2).filter(|span| !span.contains('\n'));
     let mut seen = BTreeSet::new();

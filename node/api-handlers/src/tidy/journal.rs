@@ -5,14 +5,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_api::{ApiError, ApiResult};
+use folklore_config::private_files as files;
 use folklore_protocol::{BankId, LessonId};
+use folklore_store::integrity;
 use serde::{Deserialize, Serialize};
-
-use crate::{
-    api::{ApiError, ApiResult},
-    config::private_files as files,
-    integrity,
-};
 
 const DIR: &str = "tidy";
 /// Older passes cannot be undone.

@@ -19,38 +19,37 @@ mod undo;
 
 use std::sync::Arc;
 
+use folklore_api::{self as api, ApiError, ApiResult, OtherBanks, TidyRequest};
+use folklore_banks::Banks;
+use folklore_event_handlers::Conversations;
+use folklore_ingest::{Ingest, Teacher};
+use folklore_model_jobs::Induction;
+use folklore_recall::{Audience, Candidate, redacted};
+use folklore_sharing::Mailboxes;
 use folklore_store::phrases::without_phrases;
+use folklore_workspace::{Project, project};
 use parking_lot::Mutex;
 
-pub(super) use self::successor::is_tidied;
+pub(crate) use self::successor::is_tidied;
 use self::{batch::Batch, model::Question, pass::Pass, plan::CheckedPlan, survey::Survey};
 use super::{agents_md::agents_md_line, briefings::Briefings};
-use crate::{
-    api::{self, ApiError, ApiResult, OtherBanks, TidyRequest},
-    banks::service::Banks,
-    conversations::Conversations,
-    learning::{ingest::Ingest, teaching::Teacher, worker::Induction},
-    recall::{Audience, Candidate, redacted},
-    sharing::mailbox::Mailboxes,
-    workspace::project::{self, Project},
-};
 
 /// The state that all requests have in common.
 #[derive(Default)]
-pub(super) struct Tidying {
+pub(crate) struct Tidying {
     /// Held from reading a journal to writing it.
     writing: Mutex<()>,
     question: Mutex<Option<Question>>,
 }
 
-pub(crate) struct Tidy {
-    pub(super) banks: Arc<Banks>,
-    pub(super) ingest: Ingest,
-    pub(super) teacher: Teacher,
-    pub(super) induction: Arc<Induction>,
-    pub(super) mailboxes: Arc<Mailboxes>,
-    pub(super) briefings: Arc<Briefings>,
-    pub(super) tidying: Arc<Tidying>,
+pub struct Tidy {
+    pub(crate) banks: Arc<Banks>,
+    pub(crate) ingest: Ingest,
+    pub(crate) teacher: Teacher,
+    pub(crate) induction: Arc<Induction>,
+    pub(crate) mailboxes: Arc<Mailboxes>,
+    pub(crate) briefings: Arc<Briefings>,
+    pub(crate) tidying: Arc<Tidying>,
 }
 
 impl Tidy {

@@ -2,6 +2,10 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use folklore_api::{ApiError, ApiResult, ModelPlan, TidyPlan, TidyRequest};
+use folklore_formats::brief;
+use folklore_ingest::upload;
+use folklore_model_jobs::{Induction, InductionPlan, Priority, QuestionError, answer, ask_directly};
 use folklore_models::chat::{Prompt, Schemas};
 use folklore_protocol::LessonId;
 use futures::FutureExt;
@@ -14,15 +18,6 @@ use super::{
     pass::Pass,
     plan::{CheckedPlan, resolve},
     survey::Survey,
-};
-use crate::{
-    api::{ApiError, ApiResult, ModelPlan, TidyPlan, TidyRequest},
-    learning::{
-        induction::answer,
-        ingest::upload,
-        worker::{Induction, InductionPlan, Priority, QuestionError, ask_directly},
-    },
-    privacy::sanitize::brief,
 };
 
 const WITHOUT_SHELL: &str = "You cannot open files. Excerpts of the checkout follow the lessons: change a doubtful \

@@ -1,22 +1,20 @@
 //! What every step of a pass needs, and which lessons the pass covers.
 
+use folklore_api::{ApiResult, OtherBanks};
+use folklore_banks::{Banks, local_bank};
 use folklore_fixes::tags::Tags;
+use folklore_ingest::{Ingest, Teacher};
 use folklore_protocol::{BankId, History, LessonId, LessonKind, State};
+use folklore_recall::{Audience, Candidate, folds_tag};
+use folklore_scope::personal::is_personal;
 use folklore_store::{
     catalogue::{Listed, QueryOptions},
     lesson_class::Classified,
     storage::bank::BankInfo,
 };
+use folklore_workspace::Project;
 
 use super::journal::Journal;
-use crate::{
-    api::{ApiResult, OtherBanks},
-    banks::{engine::local_bank, service::Banks},
-    learning::{ingest::Ingest, teaching::Teacher},
-    privacy::personal::is_personal,
-    recall::{Audience, Candidate, folds_tag},
-    workspace::project::Project,
-};
 
 /// The newest lessons of a bank that are read.
 const MAX_LESSONS: usize = 50_000;

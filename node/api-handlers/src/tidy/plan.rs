@@ -2,23 +2,22 @@
 
 use std::collections::BTreeSet;
 
+use folklore_api::{ApiError, ApiResult, AppliedPlan, DescribedChange, TidyChange, TidyPlan, short_id};
+use folklore_formats::brief;
+use folklore_ingest::closest_lesson;
+use folklore_privacy::Redactions;
 use folklore_protocol::{
     LessonId,
     canonical::{Lines, shorten},
 };
+use folklore_recall::triggers;
+use folklore_scope::Scope;
 
 use super::{
     journal::{Intent, digest},
     pass::Pass,
     successor::Successor,
     survey::{Survey, SurveyedLesson},
-};
-use crate::{
-    api::{ApiError, ApiResult, AppliedPlan, DescribedChange, TidyChange, TidyPlan, short_id},
-    learning::teaching::project_lesson::closest_lesson,
-    privacy::sanitize::{Redactions, brief},
-    recall::triggers,
-    scope::Scope,
 };
 
 const MAX_CHANGES: usize = 500;

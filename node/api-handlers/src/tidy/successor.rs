@@ -2,21 +2,19 @@
 
 use std::collections::BTreeSet;
 
+use folklore_api::{ApiError, ApiResult, TidyChange, short_id, spelling_warning};
 use folklore_fixes::tags::PROPOSES_PREFIX;
+use folklore_ingest::{Replaced, Stated, rewording};
+use folklore_privacy::redacted_passages;
 use folklore_protocol::{Evidence, History, Lesson, LessonDraft, LessonId, MAX_TAGS, Standing};
+use folklore_recall::{TIDY_AUTHOR, triggers};
+use folklore_scope::StatedScope;
 use folklore_store::learn::Draft;
 
 use super::{journal::Intent, pass::Pass, survey::SurveyedLesson};
-use crate::{
-    api::{ApiError, ApiResult, TidyChange, short_id, spelling::spelling_warning},
-    learning::teaching::{Replaced, Stated, rewording},
-    privacy::sanitize::redacted_passages,
-    recall::{results::TIDY_AUTHOR, triggers},
-    scope::StatedScope,
-};
 
 /// Whether a pass wrote the lesson with this evidence.
-pub(in crate::memory) fn is_tidied(evidence: &[Evidence]) -> bool {
+pub(crate) fn is_tidied(evidence: &[Evidence]) -> bool {
     evidence.iter().any(|it| it.induced_by == TIDY_AUTHOR)
 }
 

@@ -7,23 +7,18 @@ use std::{
     time::Duration,
 };
 
+use folklore_api::{ApiResult, TidyBacklog, short_id};
 use folklore_fixes::tags::{CORRECTION, DECISION, TEMPORARY, Tags};
+use folklore_privacy::readers::PRIVATE_TAG;
 use folklore_protocol::{BankId, Lesson, LessonId, Standing, State};
+use folklore_recall::{Candidate, scope_anchors, triggers};
+use folklore_scope::{Scope, personal::is_personal};
+use folklore_workspace::{Cause, Checkout, Lack, anchors, lack_notice, notes};
 
 use super::{
     journal::{Judgement, digest},
     pass::Pass,
     similar::Similarity,
-};
-use crate::{
-    api::{ApiResult, TidyBacklog, short_id},
-    privacy::{personal::is_personal, readers::PRIVATE_TAG},
-    recall::{Candidate, scope_anchors, triggers},
-    scope::Scope,
-    workspace::{
-        notes,
-        project::{Cause, Checkout, Lack, anchors, lack_notice},
-    },
 };
 
 const DAY_MS: u64 = 24 * 3_600_000;

@@ -1,12 +1,12 @@
 //! Takes back the latest pass, with one commit for each change. An interrupted undo is simply run again.
 
+use folklore_api::{ApiError, ApiResult, UndonePass, short_id};
 use folklore_protocol::{
     BankId, Claim, Evidence, Lesson, LessonId, Record,
     rulebook::{Change, Maker, Revision},
 };
 
 use super::{apply::REMOVED, journal::Intent, pass::Pass, successor::Successor};
-use crate::api::{ApiError, ApiResult, UndonePass, short_id};
 
 const UNDONE: &str = "Its tidy pass was undone.";
 const HANDED_BACK: &str = "It was taught only to undo its replacement.";

@@ -2,6 +2,13 @@
 
 use std::{ops::Deref, sync::Arc};
 
+use folklore_api::ApiResult;
+use folklore_api_handlers::{Grades, Memory, Services};
+use folklore_banks::{View, short_bank_id};
+use folklore_event_handlers::Conversations;
+use folklore_events::Event;
+use folklore_ingest::Uploads;
+use folklore_scope::Environment;
 use folklore_store::storage::bank::ReadWatch;
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -11,21 +18,13 @@ use super::{
     substitutions::Substitutions,
     tokens::Tokens,
 };
-use crate::{
-    api::ApiResult,
-    banks::visibility::{View, short_bank_id},
-    conversations::{Conversations, Event},
-    environment::Environment,
-    learning::ingest::upload::Uploads,
-    memory::{Grades, Memory, Services},
-};
 
 /// Holds the daemon's unrestricted services.
 #[derive(Clone)]
-pub(crate) struct Authority(Authorized);
+pub struct Authority(Authorized);
 
 impl Authority {
-    pub(crate) fn new(memory: Memory, conversations: Arc<Conversations>, tokens: Tokens, uploads: Uploads) -> Self {
+    pub fn new(memory: Memory, conversations: Arc<Conversations>, tokens: Tokens, uploads: Uploads) -> Self {
         let (grant, tokens, uploads) = (Arc::new(Grant::local()), Arc::new(tokens), Arc::new(uploads));
         Self(Authorized {
             grant,
@@ -135,7 +134,7 @@ impl Authorized {
         let reads = watch_reads.then(|| self.ingest.store().watch_reads());
         let answer = work.await;
         if !self.action.only_reads() && !matches!(self.action, Action::RecordRuns) {
-            crate::activity::note_lesson_change();
+            folklore_pacing::activity::note_lesson_change();
         }
         let complete = reads.as_ref().map_or(Ok(()), ReadWatch::check);
         self.substitutions().apply(complete.map_err(Into::into).and(answer))

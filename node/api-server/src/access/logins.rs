@@ -4,10 +4,10 @@
 
 use std::{collections::HashMap, sync::Arc};
 
+use folklore_api::{ApiError, ApiResult, DashboardSession, Empty, LoginLink, LoginLinkRequest, TimeMs};
 use parking_lot::Mutex;
 
 use super::policy::{Grant, Holder};
-use crate::api::{ApiError, ApiResult, DashboardSession, Empty, LoginLink, LoginLinkRequest, TimeMs};
 
 const LINK_SECONDS: u64 = 5 * 60;
 const DEFAULT_SESSION_SECONDS: u64 = 12 * 3600;

@@ -4,12 +4,11 @@
 //! method checks an [`Action`] against the table in `policy`. Only its result, [`Authorized`], reaches the services,
 //! through a view that has the request's environment, and in which other banks do not exist.
 
-mod authorized;
+pub(crate) mod authorized;
 mod logins;
 mod policy;
 mod substitutions;
-mod tokens;
+pub(crate) mod tokens;
 
 pub(crate) use authorized::{Authority, Authorized, Caller};
 pub(crate) use policy::{Access, Action};
-pub(crate) use tokens::Tokens;

@@ -8,12 +8,9 @@ use std::{
     },
 };
 
+use folklore_api::{ApiError, ApiResult, TimeMs, TokenScope};
+use folklore_banks::View;
 use folklore_protocol::BankId;
-
-use crate::{
-    api::{ApiError, ApiResult, TimeMs, TokenScope},
-    banks::visibility::View,
-};
 
 /// Something that a caller asks the daemon to do.
 #[derive(Debug, Clone, Copy)]

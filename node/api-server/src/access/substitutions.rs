@@ -1,9 +1,8 @@
 //! Removes server-side secrets from responses, whichever field or error message they appear in.
 
+use folklore_api::{ApiError, ApiResult};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
-
-use crate::api::{ApiError, ApiResult};
 
 /// Pairs of a text and its replacement, both JSON-escaped.
 #[derive(Default)]

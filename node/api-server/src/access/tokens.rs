@@ -4,23 +4,18 @@
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
+use folklore_api::{
+    ApiError, ApiResult, Check, CreatedToken, ErrorCode, TimeMs, TokenCreateRequest, TokenInfo, TokenRevokeRequest,
+};
+use folklore_api_handlers::Services;
+use folklore_config::{Home, HomeError, TOKENS, TokenFile};
+use folklore_formats::brief;
 use folklore_protocol::BankId;
 use parking_lot::{Mutex, RwLock};
 use serde::{Deserialize, Serialize};
 use tokio_util::sync::CancellationToken;
 
 use super::policy::Grant;
-use crate::{
-    api::{
-        ApiError, ApiResult, Check, CreatedToken, ErrorCode, TimeMs, TokenCreateRequest, TokenInfo, TokenRevokeRequest,
-    },
-    config::{
-        TokenFile,
-        home::{Home, HomeError, TOKENS},
-    },
-    memory::Services,
-    privacy::sanitize::brief,
-};
 
 /// Lets people and secret scanners recognise a token.
 const PREFIX: &str = "flk_";
@@ -54,7 +49,7 @@ struct ConfiguredToken {
 }
 
 /// The tokens of a home. Changes block until they are durable.
-pub(crate) struct Tokens {
+pub struct Tokens {
     home: Home,
     stored: Mutex<Vec<StoredToken>>,
     /// Tokens from the configuration, which are never saved.
@@ -66,7 +61,7 @@ pub(crate) struct Tokens {
 }
 
 impl Tokens {
-    pub(crate) fn open(home: &Home) -> Result<Self, HomeError> {
+    pub fn open(home: &Home) -> Result<Self, HomeError> {
         let remedy = "restore it, or remove it to revoke all tokens";
         let stored: Vec<StoredToken> = home.read_json(TOKENS, remedy)?.unwrap_or_default();
         let grants = RwLock::new(stored.iter().map(StoredToken::grant).collect());
@@ -103,7 +98,7 @@ impl Tokens {
     }
 
     /// Enables a token whose secrets the operator supplied, until the daemon stops.
-    pub(crate) fn add_configured(&self, info: TokenInfo, bank_id: Option<BankId>, file: TokenFile) -> ApiResult<()> {
+    pub fn add_configured(&self, info: TokenInfo, bank_id: Option<BankId>, file: TokenFile) -> ApiResult<()> {
         self.check_new_name(&self.stored.lock(), &info.name)?;
         let mut token = ConfiguredToken { info, bank_id, file, hashes: Vec::new(), is_revoked: false };
         self.apply_secrets(&mut token)?;
@@ -153,7 +148,7 @@ impl Tokens {
         Ok(())
     }
 
-    pub(crate) fn report_disabled(&self, reason: String) {
+    pub fn report_disabled(&self, reason: String) {
         tracing::error!("{reason}");
         self.problems.lock().push(Check::new("tokens", false, reason));
     }

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use axum::body::Bytes;
+use folklore_api::{ApiError, ApiResult};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::MAX_BODY_BYTES;
-use crate::api::{ApiError, ApiResult};
 
 /// A request takes several times its size until it is stored.
 const REQUEST_BYTES: usize = 48 << 20;

@@ -2,13 +2,12 @@
 
 use std::sync::Arc;
 
+use folklore_api::{ApiError, ApiResult};
+use folklore_listener::connections::MAX_CALLS;
 use futures::future::BoxFuture;
 use tokio::sync::Semaphore;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use tracing::Instrument;
-
-use super::connections::MAX_CALLS;
-use crate::api::{ApiError, ApiResult};
 
 /// The calls that agents' events may take. Further events wait, so that they cannot crowd out a `teach` or `doctor`.
 const MAX_CALLS_IN_TURN: usize = MAX_CALLS / 2;

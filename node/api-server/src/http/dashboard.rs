@@ -6,17 +6,8 @@ use axum::{
     response::Redirect,
     routing::{MethodRouter, get},
 };
-
-use super::body::with_type;
-
-/// Path, media type and content.
-const FILES: [(&str, &str, &str); 5] = [
-    ("/ui/", "text/html; charset=utf-8", include_str!("../../../dashboard/dist/index.html")),
-    ("/ui/app.js", "text/javascript; charset=utf-8", include_str!("../../../dashboard/dist/app.js")),
-    ("/ui/app.css", "text/css; charset=utf-8", include_str!("../../../dashboard/dist/app.css")),
-    ("/ui/icon.svg", "image/svg+xml", include_str!("../../../dashboard/dist/icon.svg")),
-    ("/ui/licenses.txt", "text/plain; charset=utf-8", include_str!("../../../dashboard/dist/licenses.txt")),
-];
+use folklore_dashboard::FILES;
+use folklore_listener::with_type;
 
 /// Allows no inline code, no other origin, no framing and no conversion of strings to HTML.
 const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; \

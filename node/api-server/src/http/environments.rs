@@ -3,12 +3,9 @@
 use std::fmt;
 
 use axum::http::HeaderMap;
+use folklore_api::{ApiError, ApiResult};
+use folklore_scope::{Environment, environment};
 use serde::Deserialize;
-
-use crate::{
-    api::{ApiError, ApiResult},
-    environment::{self, Environment},
-};
 
 /// How a route treats environments. Every route that writes must say so.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -10,12 +10,9 @@ use axum::{
     middleware::Next,
     response::Response,
 };
+use folklore_listener::{Hosts, Rejection, discard, only_header};
 
-use super::{
-    body::discard,
-    hosts::{Hosts, Rejection, only_header},
-};
-use crate::interfaces::access::Caller;
+use crate::access::Caller;
 
 /// Returns the caller that a valid token stands for.
 pub(super) type Authenticate = Arc<dyn Fn(&[u8]) -> Option<Caller> + Send + Sync>;

@@ -13,25 +13,20 @@ use axum::{
     body::{Body, Bytes},
     http::StatusCode,
 };
+use folklore_api::{
+    ApiError, ApiResult, ImportEvent, ImportLine, ImportReport, ImportRequest, NoteOrigin, PrivateImportRequest,
+};
+use folklore_api_handlers::ImportOptions;
+use folklore_formats::ImportNotes;
+use folklore_ingest::{Upload, upload::read_manifest};
+use folklore_listener::{HttpReply, RequestError, parse_json, with_type};
 use futures::{FutureExt, Stream, TryStreamExt, stream};
 use tokio::{io::AsyncBufRead, sync::mpsc};
 use tokio_util::{io::StreamReader, sync::CancellationToken};
 use tracing::Instrument;
 
-use super::{
-    body::{HttpReply, RequestError, parse_json, with_type},
-    calls::Calls,
-    operation::Call,
-};
-use crate::{
-    api::{
-        ApiError, ApiResult, ImportEvent, ImportLine, ImportNotes, ImportReport, ImportRequest, NoteOrigin,
-        PrivateImportRequest,
-    },
-    interfaces::access::Authorized,
-    learning::ingest::upload::{Upload, read_manifest},
-    memory::ImportOptions,
-};
+use super::{calls::Calls, operation::Call};
+use crate::access::Authorized;
 
 type Events = mpsc::Sender<ImportEvent>;
 

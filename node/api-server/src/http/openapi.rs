@@ -2,6 +2,8 @@
 
 use std::sync::LazyLock;
 
+use folklore_api::ErrorBody;
+use folklore_scope::Environment;
 use regex::Regex;
 use schemars::{Schema, SchemaGenerator, generate::SchemaSettings, transform::RecursiveTransform};
 use serde_json::{Map, Value, json};
@@ -11,7 +13,7 @@ use super::{
     import::NDJSON,
     operation::{Content, Operation, Route},
 };
-use crate::{api::ErrorBody, environment::Environment, interfaces::access::Access};
+use crate::access::Access;
 
 /// The status, component name and meaning of each error response.
 const ERRORS: [(u16, &str, &str); 9] = [

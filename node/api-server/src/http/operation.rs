@@ -7,23 +7,20 @@ use axum::{
     http::{Extensions, HeaderMap, Method},
     response::Response,
 };
+use folklore_api::{ApiError, ApiResult};
+use folklore_listener::{HttpReply, LimitedBody, json_response, parse_json, to_json};
+use folklore_scope::Environment;
 use futures::{FutureExt, future::BoxFuture};
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Serialize, de::DeserializeOwned};
 use tracing::Instrument;
 
 use super::{
-    MAX_BODY_BYTES,
-    body::{HttpReply, LimitedBody, json_response, parse_json, to_json},
-    budget,
+    MAX_BODY_BYTES, budget,
     calls::Calls,
     environments::{self, Treatment},
 };
-use crate::{
-    api::{ApiError, ApiResult},
-    environment::Environment,
-    interfaces::access::{Access, Action, Authorized, Caller},
-};
+use crate::access::{Access, Action, Authorized, Caller};
 
 type Text = &'static str;
 pub(crate) type SchemaFn = fn(&mut SchemaGenerator) -> Schema;

@@ -4,28 +4,24 @@ use axum::{
     body::Bytes,
     http::{HeaderMap, StatusCode, header},
 };
+use folklore_api::{ApiError, ApiResult, DEFAULT_PROJECT};
+use folklore_banks::short_bank_id;
+use folklore_config::HookSettings;
+use folklore_events::Origin;
 use folklore_formats::otlp::{self, Encoding, Export, Signal};
+use folklore_listener::{
+    DecompressError, HttpReply, LimitedBody, RequestError, decompress::decompress, reply_error, with_type,
+};
+use folklore_privacy::{GATEWAY_AGENT, redact_name};
 use futures::FutureExt;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::{
-    MAX_BODY_BYTES,
-    body::{HttpReply, LimitedBody, RequestError, reply_error, with_type},
-    budget,
+    MAX_BODY_BYTES, budget,
     environments::{self, Treatment},
     operation::{Call, Content, Route, streamed},
 };
-use crate::{
-    api::{ApiError, ApiResult, DEFAULT_PROJECT},
-    banks::visibility::short_bank_id,
-    config::settings::HookSettings,
-    conversations::Origin,
-    interfaces::{
-        access::{Action::RecordRuns, Authorized},
-        decompress::{DecompressError, decompress},
-    },
-    privacy::sanitize::{GATEWAY_AGENT, redact_name},
-};
+use crate::access::{Action::RecordRuns, Authorized};
 
 pub(super) const TRACES_PATH: &str = "/v1/traces";
 pub(super) const LOGS_PATH: &str = "/v1/logs";

@@ -10,12 +10,14 @@ use axum::{
     middleware::Next,
     response::Response,
 };
+use folklore_api::ApiError;
 use folklore_formats::otlp::{Encoding, protobuf_status};
+use folklore_listener::is_power_of_ten;
+use folklore_privacy::redact_name;
 use parking_lot::Mutex;
 use serde_json::json;
 
 use super::otlp::{LOGS_PATH, PROTOBUF, TRACES_PATH, encoding};
-use crate::{api::ApiError, interfaces::log_limit::is_power_of_ten, privacy::sanitize::redact_name};
 
 /// Counted by status, so that many errors of one kind do not hide the first of another.
 static FAILURES: Mutex<BTreeMap<StatusCode, u64>> = Mutex::new(BTreeMap::new());

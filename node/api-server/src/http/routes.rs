@@ -14,6 +14,17 @@ use axum::{
     http::{Extensions, HeaderMap, StatusCode, header},
     response::Response,
 };
+use folklore_api::{self as api, ApiError, ApiResult, Empty};
+use folklore_api_handlers::{Readable, Retention, Services};
+use folklore_events::{
+    BatchReply, ConversationEnd, ConversationEnded, Event, EventBatch, EventReply, FindReceipt, GatewayReply,
+    GatewayRequest, MAX_EVENT_BYTES, ReceiptSearch, SaveReceipt,
+};
+use folklore_listener::{HttpReply, error_response, parse_json, reply, to_prometheus_text, with_type};
+use folklore_privacy::resolve_references;
+use folklore_scope::Environment;
+use folklore_stats::ErrorSource;
+use folklore_workspace::project;
 use futures::FutureExt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -22,33 +33,18 @@ use serde_json::{Map, Value};
 use super::{
     MAX_ANSWER_BODY_BYTES, MAX_PROMPT_BODY_BYTES, MAX_RECALL_BODY_BYTES, MAX_SCANNED_BODY_BYTES, MAX_STATE_BODY_BYTES,
     MAX_STEP_BODY_BYTES, MAX_TEACH_BYTES, MAX_THREAD_BODY_BYTES,
-    body::{HttpReply, error_response, parse_json, reply, with_type},
     environments::Treatment::{ProductionOnly, Unaffected, Within, WithinNamed},
     import, openapi,
     operation::{Call, Content, Input, Route, deletion, get, post, post_async, post_input, public, streamed},
     otlp, transfer,
 };
-use crate::{
-    api::{self, ApiError, ApiResult, Empty},
-    conversations::{
-        self, MAX_EVENT_BYTES,
-        batch::{BatchReply, EventBatch},
-        gateways::{GatewayReply, GatewayRequest},
-        receipts::{FindReceipt, ReceiptSearch, SaveReceipt},
+use crate::access::{
+    Action::{
+        self, Approve, ChooseModel, CloseEpisodes, CreateLoginLink, Endorse, EraseRuns, Explain, GradeRuns,
+        InspectNode, Invite, JoinBank, LogIn, ManageBank, ManageJobs, ManageNode, NameCheckout, Pin, ReadBank,
+        ReadConversations, ReadServerPath, ReadSteps, ReadTidyWork, RecordRuns, RunGit, Tidy, WriteLessons,
     },
-    environment::Environment,
-    interfaces::access::{
-        Action::{
-            self, Approve, ChooseModel, CloseEpisodes, CreateLoginLink, Endorse, EraseRuns, Explain, GradeRuns,
-            InspectNode, Invite, JoinBank, LogIn, ManageBank, ManageJobs, ManageNode, NameCheckout, Pin, ReadBank,
-            ReadConversations, ReadServerPath, ReadSteps, ReadTidyWork, RecordRuns, RunGit, Tidy, WriteLessons,
-        },
-        Authorized, Caller,
-    },
-    memory::{Readable, Services, retention::Retention},
-    privacy::sanitize::resolve_references,
-    stats::{errors::ErrorSource, metrics::to_prometheus_text},
-    workspace::project,
+    Authorized, Caller,
 };
 
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
@@ -106,7 +102,7 @@ fn lessons() -> Vec<Route> {
             .body_limit(MAX_TEACH_BYTES)
             .environments(Within),
         post("/v1/lessons/restore", Approve, "Preview or restore earlier versions", |s, q| {
-            crate::memory::restoration::restore(s, &q)
+            folklore_api_handlers::restore(s, &q)
         })
         .large_response()
         .environments(ProductionOnly),
@@ -154,11 +150,11 @@ fn runs() -> Vec<Route> {
         .environments(ProductionOnly),
         post("/v1/runs", ReadBank, "List runs", |s, q| s.history.list(&s.conversations, &q)),
         deletion("/v1/runs/drop", RecordRuns, "Erase a finished run, or a copy", |s, q| {
-            crate::memory::erasure::drop_run(s, &s.conversations, &q, s.require(EraseRuns))
+            folklore_api_handlers::drop_run(s, &s.conversations, &q, s.require(EraseRuns))
         })
         .environments(ProductionOnly),
         deletion("/v1/runs/erase", EraseRuns, "Find and erase runs, or all that has some words", |s, q| {
-            crate::memory::erasure::erase(s, &s.conversations, &q, s.require(ManageNode))
+            folklore_api_handlers::erase(s, &s.conversations, &q, s.require(ManageNode))
         })
         .environments(ProductionOnly),
         post("/v1/runs/retention", ManageNode, "Show or set the limits on runs", |s, q| retention(s).configure(&q))
@@ -196,14 +192,14 @@ fn runs() -> Vec<Route> {
             s.attempts.lesson_request(&q)
         })
         .environments(Within),
-        post_input::<conversations::Event, _, _>("/v1/hook", RecordRuns, "Record a coding agent's event", hook)
+        post_input::<Event, _, _>("/v1/hook", RecordRuns, "Record a coding agent's event", hook)
             .body_limit(MAX_EVENT_BYTES)
-            .header(conversations::Event::WAIT_HEADER, "How long the caller waits. Slow searches are cut short to fit.")
+            .header(Event::WAIT_HEADER, "How long the caller waits. Slow searches are cut short to fit.")
             .in_turn()
             .environments(Within),
         post_input::<EventBatch, _, _>("/v1/hook/batch", RecordRuns, "Record a model request's events", hook_batch)
             .body_limit(MAX_EVENT_BYTES)
-            .header(conversations::Event::WAIT_HEADER, "How long the caller waits. Slow searches are cut short to fit.")
+            .header(Event::WAIT_HEADER, "How long the caller waits. Slow searches are cut short to fit.")
             .in_turn()
             .environments(Within),
         post("/v1/hook/end", RecordRuns, "End a conversation with its outcome", hook_end)
@@ -221,7 +217,7 @@ fn runs() -> Vec<Route> {
             .watch_reads(true),
         post("/v1/review/discard", Approve, "Discard a lesson or a line that is pending review on this node", discard)
             .environments(ProductionOnly),
-        post("/v1/hook/approve", Approve, "Approve a pending lesson", |s, q: crate::recall::ApproveRequest| {
+        post("/v1/hook/approve", Approve, "Approve a pending lesson", |s, q: folklore_recall::ApproveRequest| {
             if let Some(stored) = s.waiting.approve(&q)? {
                 return Ok(stored);
             }
@@ -262,10 +258,10 @@ fn learning() -> Vec<Route> {
             .body_limit(MAX_ANSWER_BODY_BYTES)
             .environments(Within),
         get("/v1/mistakes/questions", ReadConversations, "List this site's open questions about feedback", |s| {
-            Ok(api::OpenQuestions { questions: crate::memory::questions::list(s)? })
+            Ok(api::OpenQuestions { questions: folklore_api_handlers::list(s)? })
         }),
         post_async("/v1/mistakes/answer", Approve, "Answer a question about feedback", |s, q| {
-            crate::memory::questions::answer(s.grades(), q)
+            folklore_api_handlers::answer(s.grades(), q)
         })
         .environments(Within),
         get("/v1/jobs", ReadBank, "List model jobs", |s| Ok(s.jobs.report())),
@@ -379,7 +375,7 @@ fn mailboxes() -> Vec<Route> {
         post("/v1/bank/publish", RunGit, "Keep a public bank in a git repository", |s, q| s.community.publish(&q))
             .environments(Unaffected),
         post("/v1/bank/publish-folder", RunGit, "Publish a folder of lessons as a public bank", |s, q| {
-            crate::sharing::folder_publishing::publish(&s.community, q)
+            folklore_sharing::publish(&s.community, q)
         })
         .environments(ProductionOnly),
         post("/v1/share", ManageNode, "Contribute a lesson to a public bank", |s, q: api::ShareRequest| {
@@ -387,7 +383,7 @@ fn mailboxes() -> Vec<Route> {
         })
         .environments(ProductionOnly),
         post("/v1/share/playbook", ManageNode, "Publish the playbook of tools or hosts to a public bank", |s, q| {
-            crate::sharing::playbook_publishing::share(&s.community, &q)
+            folklore_sharing::share(&s.community, &q)
         })
         .environments(ProductionOnly),
     ]
@@ -506,7 +502,7 @@ fn context(s: &Authorized, mut request: api::ContextRequest) -> ApiResult<api::C
     s.contexts.select(&request)
 }
 
-async fn hook(s: Authorized, input: Input) -> ApiResult<conversations::EventReply> {
+async fn hook(s: Authorized, input: Input) -> ApiResult<EventReply> {
     let deadline = reply_deadline(&input.headers)?;
     s.blocking(move |s| {
         let mut event = s.confine(parse_json(&input.body)?)?;
@@ -520,18 +516,18 @@ async fn hook_batch(s: Authorized, input: Input) -> ApiResult<BatchReply> {
     let deadline = reply_deadline(&input.headers)?;
     s.blocking(move |s| {
         let EventBatch { scope, events, lookup, receipts } = parse_json(&input.body)?;
-        let scope = s.confine(conversations::Event::probe(scope.bank, scope.confined))?;
+        let scope = s.confine(Event::probe(scope.bank, scope.confined))?;
         for saved in receipts {
             s.conversations.receipts.save_receipt(&scope, &saved.keys, saved.receipt)?;
         }
-        let events = events.into_iter().map(|event| s.confine(conversations::Event { deadline, ..event }));
+        let events = events.into_iter().map(|event| s.confine(Event { deadline, ..event }));
         s.conversations.handle_batch(&scope, lookup, events.collect::<ApiResult<_>>()?)
     })
     .await
 }
 
 fn reply_deadline(headers: &HeaderMap) -> ApiResult<Option<Instant>> {
-    let name = conversations::Event::WAIT_HEADER;
+    let name = Event::WAIT_HEADER;
     let Some(value) = headers.get(name) else { return Ok(None) };
     match value.to_str().ok().and_then(|text| text.parse().ok()) {
         Some(wait_ms) => Ok(Instant::now().checked_add(Duration::from_millis(wait_ms))),
@@ -539,26 +535,26 @@ fn reply_deadline(headers: &HeaderMap) -> ApiResult<Option<Instant>> {
     }
 }
 
-fn hook_end(s: &Authorized, ending: conversations::ConversationEnd) -> ApiResult<conversations::ConversationEnded> {
+fn hook_end(s: &Authorized, ending: ConversationEnd) -> ApiResult<ConversationEnded> {
     ending.judge.iter().try_for_each(|_| s.require(ChooseModel))?;
-    s.grades().end_for_gateway(conversations::ConversationEnd { event: s.confine(ending.event)?, ..ending })
+    s.grades().end_for_gateway(ConversationEnd { event: s.confine(ending.event)?, ..ending })
 }
 
 async fn gateway_call(
     s: Authorized,
     GatewayRequest { scope, gateway, call }: GatewayRequest,
 ) -> ApiResult<GatewayReply> {
-    let probe = s.blocking(move |s| s.confine(conversations::Event::probe(scope.bank, scope.confined))).await?;
+    let probe = s.blocking(move |s| s.confine(Event::probe(scope.bank, scope.confined))).await?;
     s.grades().answer_gateway(probe.origin, gateway, call).await
 }
 
 fn save_receipt(s: &Authorized, SaveReceipt { scope, keys, receipt }: SaveReceipt) -> ApiResult<Empty> {
-    let scope = s.confine(conversations::Event::probe(scope.bank, scope.confined))?;
+    let scope = s.confine(Event::probe(scope.bank, scope.confined))?;
     s.conversations.receipts.save_receipt(&scope, &keys, receipt).map(|()| Empty {})
 }
 
 fn find_receipt(s: &Authorized, FindReceipt { scope, keys, or_begin }: FindReceipt) -> ApiResult<ReceiptSearch> {
-    let scope = s.confine(conversations::Event::probe(scope.bank, scope.confined))?;
+    let scope = s.confine(Event::probe(scope.bank, scope.confined))?;
     match or_begin {
         Some(first) => s.conversations.receipts.join_run(&scope, &keys, first),
         None => s.conversations.receipts.find_receipt(&scope, &keys),

@@ -10,33 +10,31 @@ use axum::{
     response::Response,
     routing::{self, MethodFilter},
 };
+use folklore_api::ApiError;
+use folklore_events::gateways::ROUTE;
+use folklore_listener::{
+    Hosts, LimitedBody, Limits, RemoteListener,
+    connections::{self, STOP_GRACE},
+    error_response, reply_error,
+};
+use folklore_pacing::Busy;
 use tokio::{net::TcpListener, time};
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 use tracing::Instrument;
 
 use super::{
-    MAX_RECALL_BODY_BYTES, RemoteListener, Token,
-    body::{LimitedBody, error_response, reply_error},
+    MAX_RECALL_BODY_BYTES, Token,
     calls::Calls,
-    connections::{self, Limits},
     dashboard,
     guard::{self, Authenticate, Guard},
     otlp_errors,
     routes::{Readiness, TABLE},
 };
-use crate::{
-    activity::Busy,
-    api::ApiError,
-    conversations::gateways,
-    interfaces::{
-        access::{Access, Authority},
-        http::{connections::STOP_GRACE, hosts::Hosts},
-    },
-};
+use crate::access::{Access, Authority};
 
 /// The daemon's HTTP server.
-pub(crate) struct HttpServer {
+pub struct HttpServer {
     pub local: TcpListener,
     pub remote: Option<RemoteListener>,
     /// The per-start token.
@@ -48,7 +46,7 @@ pub(crate) struct HttpServer {
 
 impl HttpServer {
     /// Serves until `stop` is cancelled, then gives in-flight calls a grace period to finish.
-    pub(crate) async fn run(self, stop: CancellationToken) -> io::Result<()> {
+    pub async fn run(self, stop: CancellationToken) -> io::Result<()> {
         let Self { local, remote, token, authority, extra } = self;
         tokio::spawn(authority.tokens().follow_files(stop.clone()));
         let (owner, probed) = (authority.owner(), authority.clone());
@@ -119,7 +117,7 @@ fn router() -> Router {
 
 /// Wakes the background tasks, unless the request only reads, as a health probe does, or is a gateway's poll.
 async fn note_activity(request: Request, next: Next) -> Response {
-    let is_poll = request.uri().path().ends_with(gateways::ROUTE);
+    let is_poll = request.uri().path().ends_with(ROUTE);
     let _busy = (request.method() != Method::GET && !is_poll).then(Busy::begin);
     next.run(request).await
 }

@@ -7,6 +7,10 @@ use std::{
 };
 
 use axum::{body::Body, http::StatusCode};
+use folklore_api::{self as api, ApiResult};
+use folklore_banks::is_whole_name;
+use folklore_listener::{HttpReply, parse_json, reply, with_type};
+use folklore_sharing::{Export, backup, bundle, cannot};
 use folklore_store::storage::bank::BankInfo;
 use futures::{FutureExt, StreamExt, stream};
 use tokio::{io::AsyncWriteExt, runtime::Handle, sync::mpsc};
@@ -14,20 +18,14 @@ use tokio_util::sync::CancellationToken;
 use tracing::Instrument;
 
 use super::{
-    body::{HttpReply, parse_json, reply, with_type},
     calls::Calls,
     environments::Treatment,
     import::NDJSON,
     operation::{Call, Content, Route, streamed},
 };
-use crate::{
-    api::{self, ApiResult},
-    banks::shards::is_whole_name,
-    interfaces::access::{
-        Action::{BackUp, ReadBank, UseBundles},
-        Authorized,
-    },
-    sharing::transfer::{backup, bundle, cannot, export::Export},
+use crate::access::{
+    Action::{BackUp, ReadBank, UseBundles},
+    Authorized,
 };
 
 const BUNDLE: &str = "application/vnd.folklore.bundle";

@@ -1,18 +1,17 @@
 //! The part of the API that the tools use, independent of the transport.
 
+use folklore_api::{self as api, ApiResult};
 use serde::{Serialize, de::DeserializeOwned};
 
-use crate::api::{self, ApiResult};
-
 /// An API request.
-pub(crate) trait Operation: Serialize + Send + Sync + 'static {
+pub trait Operation: Serialize + Send + Sync + 'static {
     /// The route below `/v1/`.
     const PATH: &str;
     type Response: DeserializeOwned + Send;
 }
 
 /// Executes API requests.
-pub(crate) trait McpBackend: Send + Sync + 'static {
+pub trait McpBackend: Send + Sync + 'static {
     fn execute<Q: Operation>(&self, request: Q) -> impl Future<Output = ApiResult<Q::Response>> + Send;
 }
 

@@ -1,5 +1,6 @@
 //! The tool with which an agent says what came of its lessons.
 
+use folklore_api::{ApiError, ApiResult, FeedbackRequest, RateRequest, short_id};
 use folklore_protocol::Verdict;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -9,7 +10,6 @@ use super::{
     lessons::one_or_many,
     tool::{Target, Tool},
 };
-use crate::api::{ApiError, ApiResult, FeedbackRequest, RateRequest, short_id};
 
 /// Report which lesson ids mattered. Or rate one id with verdict.
 #[derive(Deserialize, JsonSchema)]

@@ -8,17 +8,15 @@ use axum::{
     response::{IntoResponse, Response},
     routing::any,
 };
+use folklore_api::{ApiError, ApiResult};
+use folklore_scope::Environment;
 use rmcp::transport::streamable_http_server::{
     StreamableHttpServerConfig, StreamableHttpService, session::never::NeverSessionManager,
 };
 use serde::Deserialize;
 
 use super::{McpBackend, McpServer, Operation};
-use crate::{
-    api::{ApiError, ApiResult},
-    environment::Environment,
-    interfaces::{access::Caller, http},
-};
+use crate::{access::Caller, http};
 
 /// The caller of one MCP request.
 #[derive(Clone)]
@@ -45,7 +43,7 @@ struct Options {
 }
 
 /// The `/mcp` route. A middleware must check Host, Origin and token, and add the [`Caller`] to the request.
-pub(crate) fn router() -> Router {
+pub fn router() -> Router {
     Router::new().route("/mcp", any(handle))
 }
 

@@ -1,11 +1,18 @@
 //! The tools that read and write lessons.
 
+use folklore_api::{
+    ApiResult, ContextRequest, ContextResponse, OtherBanks, SupersedeRequest, TeachEvidence, TeachRequest, short_id,
+};
+use folklore_banks::local_bank;
 use folklore_fixes::{
     ErrorSignature,
     tags::{CORRECTION, FACT, TEMPORARY},
 };
-use folklore_protocol::LessonKind;
+use folklore_ingest::title;
+use folklore_protocol::{LessonKind, State as LessonState};
+use folklore_recall::{OptionNames, teach_guidance};
 use folklore_store::run::one_line;
+use folklore_workspace::{Dependencies, touched::pattern_from_root, with_warnings};
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer};
 
@@ -13,19 +20,9 @@ use super::{
     McpBackend,
     tool::{Target, Tool},
 };
-use crate::{
-    api::{
-        ApiResult, ContextRequest, ContextResponse, LessonState, OtherBanks, SupersedeRequest, TeachEvidence,
-        TeachRequest, short_id,
-    },
-    banks::engine::local_bank,
-    learning::teaching::title,
-    recall::{OptionNames, teach_guidance},
-    workspace::{dependencies::Dependencies, project::anchor_warnings::with_warnings, touched::pattern_from_root},
-};
 
 /// The agent name in the evidence of lessons and runs.
-pub(super) const AGENT: &str = crate::api::MCP_AGENT;
+pub(super) const AGENT: &str = folklore_api::MCP_AGENT;
 /// Characters in a block: enough for the longest lesson.
 const BUDGET: usize = 12_000;
 

@@ -3,16 +3,14 @@
 //! The tools (`lessons`, `runs`) turn arguments into API requests, and responses into short text. They keep no state
 //! and reach the API through a [`McpBackend`]: the route table in the daemon, and HTTP in `folklore mcp`.
 
-mod backend;
+pub(crate) mod backend;
 mod feedback;
-mod http;
+pub(crate) mod http;
 mod lessons;
 mod runs;
-mod server;
+pub(crate) mod server;
 mod tool;
-mod workspace;
+pub(crate) mod workspace;
 
 pub(crate) use backend::{McpBackend, Operation};
-pub(crate) use http::router;
 pub(crate) use server::McpServer;
-pub(crate) use workspace::Workspace;

@@ -1,7 +1,10 @@
 //! The tools of the run lifecycle.
 
+use folklore_api::{self as api, ApiError, ApiResult, Ask, FOOTER, ResumeResponse, StepView};
 use folklore_fixes::step::exited_observation;
+use folklore_model_jobs::induction;
 use folklore_protocol::{Outcome, canonical::shorten};
+use folklore_recall::compact::quote;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::Value;
@@ -10,11 +13,6 @@ use super::{
     McpBackend,
     lessons::{AGENT, Recall, labels, select},
     tool::{Target, Tool},
-};
-use crate::{
-    api::{self, ApiError, ApiResult, Ask, ResumeResponse, StepView, text::FOOTER},
-    learning::induction,
-    recall::compact::quote,
 };
 
 const USE_A_HANDLE: &str = "Use the handle from begin_run or resume_run.";

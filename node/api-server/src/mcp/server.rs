@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use folklore_api::ContextRequest;
+use folklore_banks::local_bank;
 use parking_lot::Mutex;
 use rmcp::{
     ErrorData, RoleServer, ServerHandler,
@@ -15,7 +17,6 @@ use super::{
     tool::{ErasedTool, Target, Tool},
     workspace::{Location, Workspace},
 };
-use crate::{api::ContextRequest, banks::engine::local_bank};
 
 const INSTRUCTIONS: &str = "Folklore is shared agent memory. Use recall before a task and on \
     unexpected errors, feedback before you finish, and teach when you learn what the next \
@@ -32,7 +33,7 @@ type Page = Option<PaginatedRequestParams>;
 type Reply<T> = Result<T, ErrorData>;
 
 /// The MCP server, for any transport.
-pub(crate) struct McpServer<B> {
+pub struct McpServer<B> {
     backend: Arc<B>,
     bank: Option<String>,
     /// `None` over HTTP, where the client may be on another machine.
@@ -41,12 +42,12 @@ pub(crate) struct McpServer<B> {
 }
 
 impl<B: McpBackend> McpServer<B> {
-    pub(crate) fn new(backend: B, bank: Option<String>) -> Self {
+    pub fn new(backend: B, bank: Option<String>) -> Self {
         let bank = bank.map(|name| local_bank::disambiguate(&name).to_owned());
         Self { backend: Arc::new(backend), bank, workspace: None, briefed: Arc::default() }
     }
 
-    pub(crate) fn in_workspace(self, workspace: Workspace) -> Self {
+    pub fn in_workspace(self, workspace: Workspace) -> Self {
         Self { workspace: Some(workspace), ..self }
     }
 

@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 
+use folklore_api::{ApiError, ApiResult, ErrorCode};
 use folklore_protocol::canonical::{Lines, normalise, shorten};
 use folklore_store::run::one_line;
+use folklore_workspace::Project;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use rmcp::model::{self, CallToolResult, ContentBlock, JsonObject, ToolAnnotations};
@@ -12,10 +14,6 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::McpBackend;
-use crate::{
-    api::{ApiError, ApiResult, ErrorCode},
-    workspace::project::Project,
-};
 
 /// Errors may repeat an argument, which can be megabytes long.
 const MAX_ERROR_BYTES: usize = 800;

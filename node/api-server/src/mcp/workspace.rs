@@ -4,7 +4,9 @@
 
 use std::{env, path::PathBuf, time::Duration};
 
+use folklore_config::team_bank;
 use folklore_os::dirs;
+use folklore_workspace::{PROJECT_VARIABLES, Project, TeamFile};
 use parking_lot::Mutex;
 use reqwest::Url;
 use rmcp::{
@@ -13,20 +15,12 @@ use rmcp::{
     service::RequestContext,
 };
 
-use crate::{
-    sharing::mailbox::team_bank,
-    workspace::{
-        coding_agents::PROJECT_VARIABLES,
-        project::{Project, TeamFile},
-    },
-};
-
 const ROOTS_TIMEOUT: Duration = Duration::from_secs(3);
 const ROOTS_INPUT: &str = "roots";
 /// Cursor's open folders, separated by commas.
 const FOLDER_LIST_VARIABLE: &str = "WORKSPACE_FOLDER_PATHS";
 
-pub(crate) struct Workspace {
+pub struct Workspace {
     /// The folder that the user configured.
     configured: Option<PathBuf>,
     /// The local home, which may have joined a project's team.
@@ -44,7 +38,7 @@ pub(super) struct Location {
 }
 
 impl Workspace {
-    pub(crate) fn new(configured: Option<PathBuf>, home: Option<PathBuf>) -> Self {
+    pub fn new(configured: Option<PathBuf>, home: Option<PathBuf>) -> Self {
         Self { configured, home, roots: Mutex::default() }
     }
 
@@ -79,9 +73,7 @@ impl Workspace {
         }
         let location = locate(self.configured.iter().chain(roots.iter()).cloned().chain(variable_folders()));
         if let (Some(home), Some(project)) = (&self.home, location.project.as_ref().filter(|_| !location.opted_out)) {
-            crate::workspace::project::ProjectHistory::new(home)
-                .observe(project)
-                .inspect(|notice| tracing::warn!("{notice}"));
+            folklore_workspace::ProjectHistory::new(home).observe(project).inspect(|notice| tracing::warn!("{notice}"));
         }
         Ok(location)
     }

@@ -1,12 +1,11 @@
 //! What the engine asks of the layers above it when it answers a peer.
 
+use folklore_privacy::SharedImports;
 use folklore_protocol::{BankId, LessonId, Record, Search, SearchHits};
-
-use crate::privacy::run_policy::SharedImports;
 
 /// The part of an answer that needs a bank's results, pins or policy, which the catalogue does not know. Each method
 /// blocks.
-pub(crate) trait Adviser: Send + Sync {
+pub trait Adviser: Send + Sync {
     /// Like `Catalogue::serve_search`.
     fn serve_search(&self, bank: &BankId, search: Search) -> SearchHits;
     /// Like `Catalogue::changed_claims`.

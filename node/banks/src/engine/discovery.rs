@@ -8,7 +8,7 @@ use folklore_protocol::{Access, BankId};
 use super::{Engine, local_bank::is_local};
 
 /// A public bank's DHT key. It is a hash, so DHT nodes do not learn bank ids.
-pub fn dht_key(bank: &BankId) -> DhtKey {
+pub(crate) fn dht_key(bank: &BankId) -> DhtKey {
     blake3::derive_key("folklore 2026 dht key of a public bank v1", &bank.0)
 }
 

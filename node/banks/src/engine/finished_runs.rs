@@ -9,6 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_privacy::{SharedImports, redact_run};
 use folklore_protocol::{
     AuthorId, BankId, EffectId, Event, RunDigest,
     attempts::{Attempt, MAX_GIVEN_RUN_BYTES, MAX_TOLD_ATTEMPTS, MAX_TOLD_TASKS, TaskName, ToldTask},
@@ -25,10 +26,7 @@ use folklore_store::{
 use parking_lot::{Mutex, MutexGuard};
 
 use super::{Adviser, Engine, run_access::may_read};
-use crate::{
-    banks::archive::{self, task_in_bank},
-    privacy::{run_policy::SharedImports, sanitize::redact_run},
-};
+use crate::archive::{self, task_in_bank};
 
 /// Tasks per bank that are indexed by text, at the cost of loading one run each. Others are found only by key.
 pub const MAX_READ_TASKS: usize = 5_000;
@@ -334,7 +332,7 @@ mod tests {
     };
 
     use super::*;
-    use crate::banks::archive::MAX_GROUP;
+    use crate::archive::MAX_GROUP;
 
     #[test]
     fn runs_that_are_compared_are_kept_from_piece_to_piece_and_no_more_than_fit() {

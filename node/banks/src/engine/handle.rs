@@ -5,6 +5,7 @@ use std::{
     sync::{Arc, Weak},
 };
 
+use folklore_api::ApiError;
 use folklore_protocol::{
     AuthorId, BankId, Event, Lesson, Record, RecordId, Roster, RunDigest, Search, SearchOutcome, SurveyOutcome,
     attempts::TaskName, message::MAX_NEAR, run_log::RunKey, thread::ThreadKey,
@@ -17,10 +18,7 @@ use super::{
     Adviser, BankPeers, BankPresence, Clock, CopyEvidence, CopyStatus, Observations, OtherShards, Snapshot,
     TaskAnswers, TaskNames, ThreadHolders,
 };
-use crate::{
-    api::ApiError,
-    banks::{grade_questions::GradeReceiver, threads::ThreadStore},
-};
+use crate::{grade_questions::GradeReceiver, threads::ThreadStore};
 
 /// How far a query-only member's records have reached its holders.
 pub(super) struct Delivery {
@@ -107,7 +105,7 @@ pub struct EngineHandle {
     pub(super) incomplete_copies: IncompleteCopies,
     pub(super) threads: Option<Arc<ThreadStore>>,
     /// Whether this node tells others where the members of a bank are.
-    pub(crate) introduces: bool,
+    pub introduces: bool,
 }
 
 impl EngineHandle {
@@ -146,7 +144,7 @@ impl EngineHandle {
         self.event(Event::WorkingOn { texts }).await
     }
 
-    pub(crate) async fn observations(&self) -> Result<Observations, Stopped> {
+    pub async fn observations(&self) -> Result<Observations, Stopped> {
         self.request(Command::Observations).await
     }
 

@@ -21,7 +21,7 @@ const SILENCE_MS: u64 = PING_INTERVAL_MS + PING_TIMEOUT_MS;
 const MAX_TIMEOUTS: usize = 1_024;
 
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Observations {
+pub struct Observations {
     opened: BTreeMap<BankId, Time>,
     /// Peers with a direct session. Relays end circuits as a matter of course.
     direct: BTreeSet<AuthorId>,
@@ -76,7 +76,7 @@ impl Observations {
 
     /// When a peer was last heard, if the last path to it was given up at `lost`. A dead link is noticed only after a
     /// silence, and the peer's other neighbours may take that long again.
-    pub(crate) fn last_heard(&self, peer: &AuthorId, lost: Time) -> Time {
+    pub fn last_heard(&self, peer: &AuthorId, lost: Time) -> Time {
         match self.timeouts.get(peer) {
             Some(timeout) if lost.0.abs_diff(timeout.0) <= SILENCE_MS => Time(timeout.0.saturating_sub(SILENCE_MS)),
             _ => lost,
@@ -90,12 +90,12 @@ impl Observations {
         }
     }
 
-    pub(crate) fn opened_at(&self, bank: &BankId) -> Option<Time> {
+    pub fn opened_at(&self, bank: &BankId) -> Option<Time> {
         self.opened.get(bank).copied()
     }
 
     /// The identity that the sessions with `peer` suggest is duplicated: its own, or `me`.
-    pub(crate) fn duplicate(&self, peer: AuthorId, me: AuthorId, now: Time) -> Option<AuthorId> {
+    pub fn duplicate(&self, peer: AuthorId, me: AuthorId, now: Time) -> Option<AuthorId> {
         let streak = self.streaks.get(&peer).filter(|streak| now - streak.latest <= STREAK_GAP_MS)?;
         if streak.replaced >= SUSPICIOUS_STREAK {
             return Some(peer);

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_pacing::activity;
 use folklore_protocol::{Access, AuthorId, BankId, Capabilities, Contact, Event, Node, QueryEvent};
 use serde::{Deserialize, Serialize};
 
 use super::{BankPeers, Command, Engine, EngineHandle, Stopped};
-use crate::activity;
 
 /// The node keeps proposals from agents. It adds no message. Assigned in `protocol/WIRE-FORMAT.md`.
 pub(super) const APPROVAL: Capabilities = Capabilities(1 << 11);

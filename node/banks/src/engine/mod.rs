@@ -4,31 +4,31 @@
 //! events; outgoing messages go to the network's queues. Other modules use [`EngineHandle`].
 
 mod address_book;
-mod adviser;
+pub(crate) mod adviser;
 mod clock;
 mod discovery;
 mod erasure;
 mod fetch_order;
-mod finished_runs;
-mod handle;
-mod health;
-pub(crate) mod local_bank;
+pub(crate) mod finished_runs;
+pub(crate) mod handle;
+pub(crate) mod health;
+pub mod local_bank;
 mod members;
 mod neighbours;
-mod presence;
+pub(crate) mod presence;
 mod queries;
 mod refusal;
-mod replies;
+pub(crate) mod replies;
 mod requests;
 mod run_access;
 mod shard_copies;
 mod shard_signs;
-mod snapshot;
+pub(crate) mod snapshot;
 mod staleness;
 mod storage;
-mod surveys;
+pub(crate) mod surveys;
 mod threads;
-mod transport;
+pub(crate) mod transport;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -38,10 +38,12 @@ use std::{
 };
 
 use folklore_net::{Network, NetworkEvent, NetworkHandle};
+use folklore_pacing::{Pacer, activity};
 use folklore_protocol::{
     Admission, AuthorId, BankId, Capabilities, Effect, EffectId, Event, Incoming, Known, Node, QueryEvent, RecordId,
     config::Config, run_log::RunKey, thread::ThreadEvent,
 };
+use folklore_stats::{Direction, Metrics};
 use folklore_store::{
     catalogue::Catalogue,
     replica::Replica,
@@ -50,34 +52,30 @@ use folklore_store::{
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, mpsc};
 
-use crate::{
-    activity::{self, Pacer},
-    banks::engine::local_bank::is_local,
-    stats::metrics::{Direction, Metrics},
-};
+use crate::engine::local_bank::is_local;
 use address_book::AddressBook;
 pub(crate) use adviser::Adviser;
-pub use clock::Clock;
+pub(crate) use clock::Clock;
 use discovery::Listings;
 use erasure::Sweeper;
 use fetch_order::FetchOrder;
 use finished_runs::RunTransfers;
-pub use finished_runs::{MAX_READ_TASKS, MIN_KEY_PART_BYTES, TaskNames};
+pub(crate) use finished_runs::TaskNames;
 use handle::Command;
-pub use handle::{EngineHandle, Stopped, published};
+pub(crate) use handle::{EngineHandle, Stopped};
 pub(crate) use health::Observations;
 use neighbours::Neighbours;
 pub(crate) use presence::Identity;
 use presence::MembersFiles;
 use replies::ThreadHolders;
-pub use replies::{BankPeers, TaskAnswers};
+pub(crate) use replies::{BankPeers, TaskAnswers};
 pub(crate) use replies::{BankPresence, CopyEvidence, CopyStatus, OtherShards};
 use requests::Waiter;
 use shard_copies::ShardCopies;
-pub use snapshot::{DialView, PeerView, Snapshot};
+pub(crate) use snapshot::{DialView, Snapshot};
 use storage::{complete_records, load, search};
 pub(crate) use surveys::decode_reply;
-pub use transport::split_address;
+pub(crate) use transport::split_address;
 
 /// Capacity of the command channel.
 const COMMAND_QUEUE: usize = 256;
@@ -111,7 +109,7 @@ pub struct EngineParts {
 }
 
 /// Starts the engine; the handle stops it when dropped.
-pub(crate) fn start(parts: EngineParts, identity: Option<Identity>) -> EngineHandle {
+pub fn start(parts: EngineParts, identity: Option<Identity>) -> EngineHandle {
     let clock = Clock::start();
     let (commands, receiver) = mpsc::channel(COMMAND_QUEUE);
     let (done, results) = mpsc::unbounded_channel();

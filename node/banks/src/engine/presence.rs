@@ -2,15 +2,13 @@
 
 use std::{collections::BTreeMap, fs, path::PathBuf, sync::Arc, time::Duration};
 
+use folklore_config::private_files;
 use folklore_protocol::{Availability, BankId, Contact, Event, Keypair, Profile, Time};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use super::{BankPresence, Command, Engine, EngineHandle, Stopped};
-use crate::{
-    banks::{threads::ThreadStore, visibility::short_bank_id},
-    config::private_files,
-};
+use crate::{threads::ThreadStore, visibility::short_bank_id};
 
 /// Unchanged members are saved this often while any is connected, which bounds the error of a last contact after a crash.
 const REFRESH_MS: u64 = 600_000;
@@ -18,7 +16,7 @@ const REFRESH_MS: u64 = 600_000;
 const LINGER: Duration = Duration::from_millis(150);
 
 /// How this node presents itself, and what it keeps in its home.
-pub(crate) struct Identity {
+pub struct Identity {
     pub key: Keypair,
     /// For private banks.
     pub profile: Profile,
@@ -65,12 +63,12 @@ impl MembersFile {
 }
 
 impl EngineHandle {
-    pub(crate) async fn presence(&self, bank: BankId) -> Result<BankPresence, Stopped> {
+    pub async fn presence(&self, bank: BankId) -> Result<BankPresence, Stopped> {
         self.request(|reply| Command::Presence(bank, reply)).await
     }
 
     /// Tells all members that this node is stopping, so that none of them misses it.
-    pub(crate) async fn announce_stop(&self) {
+    pub async fn announce_stop(&self) {
         if let Ok(true) = self.request(Command::AnnounceStop).await {
             tokio::time::sleep(LINGER).await;
         }

@@ -6,22 +6,20 @@ use std::{
 };
 
 use folklore_protocol::{BankId, EffectId, QueryEffect, QueryEvent, Search, SearchOutcome};
+use folklore_stats::Direction;
 use folklore_store::catalogue::Catalogue;
 
 use super::{Adviser, Command, Engine, EngineHandle, Stopped, TaskResult, requests::Waiter};
-use crate::{
-    banks::shard_probe::{Probe, ProbeReply},
-    stats::metrics::Direction,
-};
+use crate::shard_probe::{Probe, ProbeReply};
 
 impl EngineHandle {
     /// Without an adviser, the catalogue alone answers.
-    pub(crate) fn set_adviser(&self, adviser: &Arc<dyn Adviser>) {
+    pub fn set_adviser(&self, adviser: &Arc<dyn Adviser>) {
         *self.adviser.lock() = Some(Arc::downgrade(adviser));
     }
 
     /// Searches one or two holders of a bank.
-    pub(crate) async fn search(&self, bank: BankId, search: Search, within_ms: u64) -> Result<SearchOutcome, Stopped> {
+    pub async fn search(&self, bank: BankId, search: Search, within_ms: u64) -> Result<SearchOutcome, Stopped> {
         self.request(|reply| Command::Search { bank, search: Box::new(search), within_ms, reply }).await
     }
 }

@@ -8,12 +8,14 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_api::short_id;
+use folklore_formats::brief;
+use folklore_pacing::timing;
 use folklore_protocol::{AuthorId, BankId, Denial, Peer, Roster, Voice};
 use folklore_store::{catalogue::Catalogue, storage::bank::BankInfo};
 use tokio::sync::oneshot;
 
 use super::{Command, Engine, EngineHandle, handle::Delivery};
-use crate::{api::short_id, privacy::sanitize::brief, timing};
 
 /// A holder's verdict usually takes half a second.
 const VERDICT_WAIT: Duration = Duration::from_millis(1_500);
@@ -21,13 +23,13 @@ const VERDICT_POLL: Duration = Duration::from_millis(25);
 
 impl EngineHandle {
     /// The warning for a lesson that is written to `bank` now, if the other members will not accept it. Blocks.
-    pub(crate) fn sharing_warning(&self, catalogue: &Catalogue, bank: &BankInfo) -> Option<String> {
+    pub fn sharing_warning(&self, catalogue: &Catalogue, bank: &BankInfo) -> Option<String> {
         let reason = self.refusal(catalogue, &bank.id)?;
         Some(format!("the team will not get this lesson in bank {:?}: {reason}", brief(&bank.name)))
     }
 
     /// Why the members of a bank do not accept this node's records, if they do not. Blocks.
-    pub(crate) fn refusal(&self, catalogue: &Catalogue, bank: &BankId) -> Option<String> {
+    pub fn refusal(&self, catalogue: &Catalogue, bank: &BankId) -> Option<String> {
         let (reply, answer) = oneshot::channel();
         self.commands.blocking_send(Command::RefusedBy(*bank, catalogue.roster(bank)?, reply)).ok()?;
         answer.blocking_recv().ok()?.or_else(|| self.declined(catalogue, bank))
@@ -35,7 +37,7 @@ impl EngineHandle {
 
     /// Waits briefly until the holders have accepted or declined what this node wrote, if it is a query-only guest that
     /// shares a quota with others. Blocks.
-    pub(crate) fn await_verdict(&self, catalogue: &Catalogue, bank: &BankInfo, me: &AuthorId) {
+    pub fn await_verdict(&self, catalogue: &Catalogue, bank: &BankInfo, me: &AuthorId) {
         let Some(roster) = catalogue.roster(&bank.id) else { return };
         let is_guest = roster.role(me).voice == Voice::Unvouched;
         if !is_guest || roster.unvouched_quota(bank.is_public()).is_none() || catalogue.query_only(&bank.id).is_none() {
@@ -48,7 +50,7 @@ impl EngineHandle {
     }
 
     /// Describes this node's records that the holders of a query-only bank have declined, if there are any. Blocks.
-    pub(crate) fn declined(&self, catalogue: &Catalogue, bank: &BankId) -> Option<String> {
+    pub fn declined(&self, catalogue: &Catalogue, bank: &BankId) -> Option<String> {
         catalogue.query_only(bank)?;
         let records = catalogue.own_records(&self.delivery(bank)?.declined);
         let latest = records.iter().max_by_key(|record| (record.claim().body().is_some(), record.seq()))?;

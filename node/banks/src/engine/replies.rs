@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use folklore_protocol::{AuthorId, BankId, Contact, MemberPresence, Profile, TaskAnswer, thread::ThreadStatus};
 
-use crate::banks::shard_copy::{Gap, Replies};
+use crate::shard_copy::{Gap, Replies};
 
 /// The result of asking peers to list runs.
 #[derive(Debug, Clone, Default)]
-pub struct TaskAnswers {
+pub(crate) struct TaskAnswers {
     /// The listings, not yet validated.
     pub answers: Vec<TaskAnswer>,
     /// Peers that did not answer, including offline members of the bank.
@@ -17,7 +17,6 @@ pub struct TaskAnswers {
 
 /// What the connections reveal about a bank's members.
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct BankPeers {
     /// Peers that shared the bank at their latest handshake, including those before a restart.
     pub sharing: Vec<AuthorId>,
@@ -26,14 +25,14 @@ pub struct BankPeers {
     /// Those of `sharing` and `query_only` whose release may not enforce membership, erasure or approval.
     pub outdated: Vec<AuthorId>,
     /// Connected peers that do not accept this node as a reader.
-    pub locked_out_by: Vec<AuthorId>,
+    pub(crate) locked_out_by: Vec<AuthorId>,
     /// The peers that are connected, and the members to which a path leads.
-    pub(crate) present: BTreeSet<AuthorId>,
+    pub present: BTreeSet<AuthorId>,
 }
 
 /// The presence of one bank's members.
 #[derive(Debug)]
-pub(crate) struct BankPresence {
+pub struct BankPresence {
     /// Ascending by id.
     pub members: Vec<MemberPresence>,
     pub own_profile: Profile,
@@ -43,7 +42,7 @@ pub(crate) struct BankPresence {
 
 /// Who holds the threads of one bank.
 #[derive(Debug, Default)]
-pub(crate) struct ThreadHolders {
+pub struct ThreadHolders {
     /// `None` if the bank's threads are not replicated, or not yet.
     pub status: Option<ThreadStatus>,
     /// The other members that hold threads, whether they can be reached or not.
@@ -52,17 +51,17 @@ pub(crate) struct ThreadHolders {
 
 /// The state of this node's copy of a shard. It is the default if the node holds no such shard.
 #[derive(Debug, Default)]
-pub(crate) struct CopyStatus {
-    pub gap: Option<Gap>,
+pub struct CopyStatus {
+    pub(crate) gap: Option<Gap>,
     /// The holders whose records the copy has.
-    pub synced: BTreeSet<AuthorId>,
+    pub(crate) synced: BTreeSet<AuthorId>,
     /// The other shards whose holders can be asked about earlier copies.
-    pub witnesses: Vec<BankId>,
+    pub(crate) witnesses: Vec<BankId>,
 }
 
 /// What may change a [`CopyStatus`], besides the engine's own connections and syncs.
 #[derive(Debug)]
-pub(crate) enum CopyEvidence {
+pub enum CopyEvidence {
     Replies(Replies),
     /// The operator has created or imported the shard, or has said that the copy is complete.
     Declared,
@@ -70,7 +69,7 @@ pub(crate) enum CopyEvidence {
 
 /// What peers show of the other shards that a bank's name suggests.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum OtherShards {
+pub enum OtherShards {
     /// A member holds one.
     Held,
     /// The member that knows best names one in its handshake.

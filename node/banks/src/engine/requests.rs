@@ -23,7 +23,7 @@ impl EngineHandle {
     }
 
     /// Asks connected peers to list their runs of some tasks, and collects answers until the deadline.
-    pub async fn ask_attempts(
+    pub(crate) async fn ask_attempts(
         &self,
         bank: BankId,
         names: Vec<TaskName>,
@@ -33,7 +33,7 @@ impl EngineHandle {
     }
 
     /// Fetches the unverified bytes of a peer's run. Returns `None` if they do not arrive in time.
-    pub async fn fetch_attempt(
+    pub(crate) async fn fetch_attempt(
         &self,
         peer: AuthorId,
         bank: BankId,

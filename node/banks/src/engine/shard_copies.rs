@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use super::{Command, CopyEvidence, CopyStatus, Engine, EngineHandle, Stopped};
-use crate::banks::{
+use crate::{
     shard_copy::{CopyHistory, Holders, LOSS_WINDOW_MS, MAX_HOLDERS, ShardCopy},
     shard_probe::Probe,
     shards::{Shards, shard_name},
@@ -33,16 +33,12 @@ fn setting_name(shard: &BankId) -> String {
 
 impl EngineHandle {
     /// Whether this node holds the shard, and its copy was incomplete at the latest review.
-    pub(crate) fn has_incomplete_copy(&self, shard: &BankId) -> bool {
+    pub fn has_incomplete_copy(&self, shard: &BankId) -> bool {
         self.incomplete_copies.lock().contains(shard)
     }
 
     /// Brings what this node knows about a shard up to date, and saves it.
-    pub(crate) async fn review_copy(
-        &self,
-        shard: BankId,
-        evidence: Option<CopyEvidence>,
-    ) -> Result<CopyStatus, Stopped> {
+    pub async fn review_copy(&self, shard: BankId, evidence: Option<CopyEvidence>) -> Result<CopyStatus, Stopped> {
         self.request(|reply| Command::ReviewCopy(shard, evidence, reply)).await
     }
 }

@@ -6,7 +6,7 @@ use folklore_store::storage::bank::BankInfo;
 use super::{Command, Engine, EngineHandle, OtherShards, Stopped};
 
 impl EngineHandle {
-    pub(crate) async fn other_shards(&self, bank: BankInfo) -> Result<OtherShards, Stopped> {
+    pub async fn other_shards(&self, bank: BankInfo) -> Result<OtherShards, Stopped> {
         self.request(|reply| Command::OtherShards(Box::new(bank), reply)).await
     }
 }

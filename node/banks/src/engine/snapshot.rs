@@ -22,7 +22,7 @@ pub struct PeerView {
     /// Whether the peer is connected.
     pub connected: bool,
     /// When it is dialled next.
-    pub next_dial: Option<Time>,
+    pub(crate) next_dial: Option<Time>,
     /// Consecutive failed dials.
     pub failures: u32,
     /// The latest dial error.
@@ -32,9 +32,9 @@ pub struct PeerView {
     /// Whether the handshake is complete, so that its banks are known.
     pub greeted: bool,
     /// New records received from the peer.
-    pub records_in: u64,
+    pub(crate) records_in: u64,
     /// Records sent to it.
-    pub records_out: u64,
+    pub(crate) records_out: u64,
     /// This node's banks of which the peer is a full member.
     pub banks: BTreeSet<BankId>,
     /// When a reconcile with it last ended.
@@ -47,9 +47,9 @@ pub struct PeerView {
 #[derive(Debug, Clone)]
 pub struct BankView {
     /// Root hash of all known record ids.
-    pub known_root: Root,
+    pub(crate) known_root: Root,
     /// Root hash of the stored record ids.
-    pub held_root: Root,
+    pub(crate) held_root: Root,
     /// The number of stored records.
     pub records: usize,
     /// Records known to be missing.
@@ -62,9 +62,9 @@ pub struct DialView {
     /// The dialled address.
     pub address: String,
     /// When it is dialled next.
-    pub next_dial: Option<Time>,
+    pub(crate) next_dial: Option<Time>,
     /// Consecutive failed dials.
-    pub failures: u32,
+    pub(crate) failures: u32,
     /// The latest dial error.
     pub last_error: Option<folklore_net::DialError>,
 }

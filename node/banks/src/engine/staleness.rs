@@ -1,6 +1,6 @@
 //! Decides whether a holder may lack records without knowing which. Its answers then say that it is behind.
 //!
-//! This is the rule for an ordinary bank. That for a shard is in [`crate::banks::shard_copy`].
+//! This is the rule for an ordinary bank. That for a shard is in [`crate::shard_copy`].
 
 use folklore_protocol::{Availability, BankId, Contact, MemberPresence, Voice};
 

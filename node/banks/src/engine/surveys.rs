@@ -2,6 +2,7 @@
 
 use std::sync::{Arc, Weak};
 
+use folklore_api::ApiResult;
 use folklore_protocol::{
     AuthorId, BankId, Contact, EffectId, QueryEvent, SurveyOutcome, SurveyReply, canonical,
     message::{ITEMS_BUDGET_BYTES, MAX_MESSAGE_BYTES},
@@ -18,39 +19,31 @@ use super::{
     finished_runs::{list_tasks, may_read_runs, shared_imports},
 };
 use crate::{
-    api::ApiResult,
-    banks::{
-        grade_questions::GradeReceiver,
-        handovers::branch_id,
-        run_questions::{ListedBranch, RunFilter, RunListing, RunQuestion},
-        threads::ThreadStore,
-    },
+    grade_questions::GradeReceiver,
+    handovers::branch_id,
+    run_questions::{ListedBranch, RunFilter, RunListing, RunQuestion},
+    threads::ThreadStore,
 };
 
 /// `None` if the reply is empty or malformed.
-pub(crate) fn decode_reply<T: Serialize + DeserializeOwned>(reply: &SurveyReply) -> Option<T> {
+pub fn decode_reply<T: Serialize + DeserializeOwned>(reply: &SurveyReply) -> Option<T> {
     canonical::decode::<T, MAX_MESSAGE_BYTES>(&reply.payload).ok()
 }
 
 impl EngineHandle {
     /// Without a receiver, questions about grades get no reply.
-    pub(crate) fn set_grade_receiver(&self, receiver: &Arc<dyn GradeReceiver>) {
+    pub fn set_grade_receiver(&self, receiver: &Arc<dyn GradeReceiver>) {
         *self.grade_receiver.lock() = Some(Arc::downgrade(receiver));
     }
 
     /// Asks every member that can be reached, over any number of hops.
-    pub(crate) async fn survey(
-        &self,
-        bank: BankId,
-        question: &RunQuestion,
-        within_ms: u64,
-    ) -> Result<SurveyOutcome, Stopped> {
+    pub async fn survey(&self, bank: BankId, question: &RunQuestion, within_ms: u64) -> Result<SurveyOutcome, Stopped> {
         let question = canonical::encode(question);
         self.request(|reply| Command::Survey { bank, route: None, question, within_ms, reply }).await
     }
 
     /// Asks the member at the end of `route`. `None` if it has nothing to report, or does not answer in time.
-    pub(crate) async fn ask_member<T: Serialize + DeserializeOwned>(
+    pub async fn ask_member<T: Serialize + DeserializeOwned>(
         &self,
         bank: BankId,
         route: &[AuthorId],
@@ -64,7 +57,7 @@ impl EngineHandle {
     }
 
     /// The members whose silence is worth reporting: all that have not announced a stop.
-    pub(crate) async fn expected_members(&self, bank: BankId) -> Result<Vec<AuthorId>, Stopped> {
+    pub async fn expected_members(&self, bank: BankId) -> Result<Vec<AuthorId>, Stopped> {
         let members = self.presence(bank).await?.members.into_iter();
         Ok(members.filter(|member| member.contact != Contact::Stopped).map(|member| member.id).collect())
     }

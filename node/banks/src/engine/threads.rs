@@ -8,20 +8,20 @@ use folklore_protocol::{
 };
 
 use super::{Command, Engine, EngineHandle, Stopped, TaskResult, ThreadHolders};
-use crate::banks::threads::{LogError, ThreadStore};
+use crate::threads::{LogError, ThreadStore};
 
 impl EngineHandle {
     /// `None` for an engine that was started without a home.
-    pub(crate) fn threads(&self) -> Option<&Arc<ThreadStore>> {
+    pub fn threads(&self) -> Option<&Arc<ThreadStore>> {
         self.threads.as_ref()
     }
 
-    pub(crate) async fn thread_holders(&self, bank: BankId) -> Result<ThreadHolders, Stopped> {
+    pub async fn thread_holders(&self, bank: BankId) -> Result<ThreadHolders, Stopped> {
         self.request(|reply| Command::ThreadHolders(bank, reply)).await
     }
 
     /// Has a thread fetched before others. Blocks.
-    pub(crate) fn need_thread(&self, bank: BankId, key: ThreadKey) -> Result<(), Stopped> {
+    pub fn need_thread(&self, bank: BankId, key: ThreadKey) -> Result<(), Stopped> {
         self.commands.blocking_send(Command::NeedThread(bank, key)).map_err(|_| Stopped)
     }
 }

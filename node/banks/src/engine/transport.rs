@@ -1,14 +1,15 @@
 //! Translates network events into state machine events, and starts dials.
 
 use folklore_net::{Address, NetworkEvent, Route};
+use folklore_pacing::activity;
 use folklore_protocol::{
     AuthorId, DialTarget, Event, Peer, QueryEvent, QueryMessage, Reach, Time, UnverifiedRecord,
     canonical::DecodeError,
     message::{Item, Message},
 };
+use folklore_stats::Direction;
 
 use super::{Engine, neighbours};
-use crate::{activity, stats::metrics::Direction};
 
 /// With this many named peers, those that mDNS finds are only candidates. Otherwise every node of a large network would
 /// dial each newcomer, and redial each one that has left.

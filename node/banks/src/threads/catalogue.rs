@@ -16,12 +16,12 @@ use super::{Space, ThreadId};
 
 /// What is known about a thread without its index. Each commit record of its file repeats this.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Listing {
+pub struct Listing {
     pub summary: Summary,
     pub updated_ms: u64,
     /// False for a deleted thread.
-    pub has_content: bool,
-    pub has_own_entry: bool,
+    pub(crate) has_content: bool,
+    pub(crate) has_own_entry: bool,
     /// The file's size.
     #[serde(skip)]
     pub bytes: u64,
@@ -42,7 +42,7 @@ pub(super) enum Fault {
 }
 
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Totals {
+pub struct Totals {
     /// Without the deleted ones.
     pub threads: u64,
     pub bytes: u64,

@@ -7,6 +7,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_config::DamagedFile;
+
 use super::{
     DIR, Listing, LogError, ThreadId, ThreadStore,
     catalogue::Fault,
@@ -15,7 +17,6 @@ use super::{
     records::{self, Kind, Records},
     scan,
 };
-use crate::config::home::DamagedFile;
 
 impl ThreadStore {
     /// The cause and the remedy, for as long as writes fail.
@@ -69,7 +70,7 @@ impl ThreadStore {
 }
 
 /// Checks the threads of a home whose daemon is stopped, and changes nothing.
-pub(crate) fn verify_files(home: &Path) -> Vec<DamagedFile> {
+pub fn verify_files(home: &Path) -> Vec<DamagedFile> {
     let dir = home.join(DIR);
     let known = inventory::read(&dir).unwrap_or_default();
     let mut files: BTreeMap<PathBuf, Listing> =

@@ -11,6 +11,7 @@ use std::{
     time::SystemTime,
 };
 
+use folklore_api::{ApiError, ThreadLoss};
 use folklore_os::{Replacement, file, file::FileExt, private};
 use folklore_protocol::{
     AuthorId, BankId, canonical,
@@ -23,14 +24,13 @@ use super::{
     loss::{DatedEntry, Loss, marker_of},
     records::{self, Kind, RecordPosition},
 };
-use crate::api::{ApiError, ThreadLoss};
 
 const FORMAT: u8 = 1;
 /// A file takes at least a multiple of this.
 const SECTOR_BYTES: u64 = 512;
 
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum LogError {
+pub enum LogError {
     #[error("cannot use the thread's file: {0}; {remedy}", remedy = disk::remedy(.0))]
     Io(#[from] io::Error),
     #[error("the thread's file is damaged: try again, to get the parts that are intact or that members have")]
@@ -60,7 +60,7 @@ pub(super) fn parse_header(payload: &[u8]) -> Result<Option<ThreadId>, LogError>
     }
 }
 
-pub(crate) struct ThreadLog {
+pub struct ThreadLog {
     path: PathBuf,
     id: ThreadId,
     me: AuthorId,

@@ -10,7 +10,7 @@ use super::{LogError, Space, ThreadStore};
 
 /// The entry that a member has stored last, as it reports it in a survey. Field order is part of the wire format.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-pub(crate) struct LastEntry {
+pub struct LastEntry {
     generation: u32,
     id: ItemId,
     address: Option<Address>,
@@ -27,7 +27,12 @@ impl LastEntry {
 
 impl ThreadStore {
     /// `None` if this node has no entry of the thread, or the very entries with this digest.
-    pub fn last_entry(&self, bank: BankId, key: &ThreadKey, digest: ItemId) -> Result<Option<LastEntry>, LogError> {
+    pub(crate) fn last_entry(
+        &self,
+        bank: BankId,
+        key: &ThreadKey,
+        digest: ItemId,
+    ) -> Result<Option<LastEntry>, LogError> {
         let space = Space::shared(bank);
         if self.catalogue.lock().get(space, key).is_some_and(|listing| listing.summary.digest == digest) {
             return Ok(None);
@@ -38,11 +43,11 @@ impl ThreadStore {
         })
     }
 
-    pub fn serve(&self, bank: BankId, key: &ThreadKey, request: &LogRequest) -> Result<LogReply, LogError> {
+    pub(crate) fn serve(&self, bank: BankId, key: &ThreadKey, request: &LogRequest) -> Result<LogReply, LogError> {
         self.lock(key).with(Space::shared(bank), |log| request.answer(log.index(), |position| log.read(position)))
     }
 
-    pub fn missing(&self, bank: BankId, key: &ThreadKey, mut ids: Vec<ItemId>) -> Result<Vec<ItemId>, LogError> {
+    pub(crate) fn missing(&self, bank: BankId, key: &ThreadKey, mut ids: Vec<ItemId>) -> Result<Vec<ItemId>, LogError> {
         self.lock(key).with(Space::shared(bank), |log| {
             ids.retain(|id| log.index().position(id).is_none());
             Ok(ids)
@@ -50,7 +55,7 @@ impl ThreadStore {
     }
 
     /// A writer vouches for what it passes on, so the entries of a former member still reach every holder.
-    pub fn admit(
+    pub(crate) fn admit(
         &self,
         (bank, key): (BankId, &ThreadKey),
         roster: &Roster,

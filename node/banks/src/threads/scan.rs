@@ -166,7 +166,7 @@ fn scan_file(store: &ThreadStore, path: &Path, started: SystemTime) -> Result<Op
 }
 
 /// Keeps a restore from undoing a deletion: a thread that the `replaced` home has erased more of is taken from there.
-pub(crate) fn keep_erasures(replaced: &Path, restored: &Path) -> io::Result<()> {
+pub fn keep_erasures(replaced: &Path, restored: &Path) -> io::Result<()> {
     let erasures = |path: &Path| {
         let summary = records::last_commit(&File::open(path).ok()?).ok()??.summary;
         Some((summary.generation, summary.dropped))

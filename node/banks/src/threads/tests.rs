@@ -2,14 +2,15 @@
 
 use std::{fs, path::PathBuf, sync::Arc};
 
+use folklore_api::ThreadLoss;
 use folklore_protocol::{
     BankId, Keypair,
     thread::{Content, ItemId, Payload, ThreadEntry, ThreadItem, ThreadKey},
 };
 use tempfile::TempDir;
 
-use super::{DIR, LogError, Space, ThreadId, ThreadLog, ThreadStore, inventory, loss::marker_of, verify_files};
-use crate::api::ThreadLoss;
+use super::{DIR, LogError, Space, ThreadId, ThreadLog, ThreadStore, inventory, loss::marker_of};
+use crate::verify_files;
 
 const STEPS: u32 = 3;
 

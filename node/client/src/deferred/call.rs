@@ -2,9 +2,10 @@
 
 use std::path::Path;
 
+use folklore_events::digest;
 use folklore_os::dirs::canonicalize;
 
-use crate::{conversations::digest, interfaces::client::remote::Remote};
+use crate::remote::Remote;
 
 pub(super) const MARK_START: &str = "[folklore:deferred:";
 const MARK_CHARS: usize = 12;
@@ -31,13 +32,13 @@ const OPTIONS: [&str; 16] = [
 
 /// The daemon that a command or a hook uses.
 #[derive(Clone, Copy)]
-pub(crate) struct Daemon<'a> {
+pub struct Daemon<'a> {
     pub home: &'a Path,
     pub remote: Option<&'a Remote>,
 }
 
 /// A subcommand and its arguments.
-pub(crate) struct DeferredCommand(Vec<String>);
+pub struct DeferredCommand(Vec<String>);
 
 impl DeferredCommand {
     /// The value of `AI_AGENT` while a hook repeats a call.

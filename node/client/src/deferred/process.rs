@@ -8,12 +8,10 @@ use std::{
 };
 
 use folklore_os::process;
+use folklore_scope::Environment;
 
 use super::call::{Daemon, DeferredCommand};
-use crate::{
-    environment::Environment,
-    interfaces::client::{detach, remote::Remote},
-};
+use crate::{detach, remote::Remote};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 const MAX_OUTPUT_BYTES: u64 = 4 * 1024;

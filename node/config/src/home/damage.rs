@@ -7,6 +7,10 @@ use std::{
 };
 
 use folklore_net::read_psk;
+use folklore_store::integrity::{
+    self, Flaw, checksum,
+    notes::{self, Note},
+};
 use serde::de::IgnoredAny;
 
 use super::{
@@ -14,20 +18,13 @@ use super::{
     error::HomeError,
     files::{self, FILES, Format, HomeFile},
 };
-use crate::{
-    api::json,
-    config::layer,
-    integrity::{
-        self, Flaw, checksum,
-        notes::{self, Note},
-    },
-};
+use crate::layer;
 
 const FROM_BACKUP: &str = "copy it from a backup, which 'folklore restore FILE --data DIR' unpacks";
 
 /// A damaged file of any store.
 #[derive(Debug)]
-pub(crate) struct DamagedFile {
+pub struct DamagedFile {
     pub path: PathBuf,
     pub problem: String,
     pub remedy: String,
@@ -41,7 +38,7 @@ impl fmt::Display for DamagedFile {
 
 impl Home {
     /// Reads every plain file. Returns their number, and the damage that is new or was known.
-    pub(crate) fn verify_files(&self) -> (usize, Vec<DamagedFile>) {
+    pub fn verify_files(&self) -> (usize, Vec<DamagedFile>) {
         let mut found = self.known_damage();
         let mut count = 0;
         for row in FILES.iter().filter(|row| row.format.is_verified_file()) {
@@ -58,7 +55,7 @@ impl Home {
     }
 
     /// The damage that is known without reading every file, by relative path.
-    pub(crate) fn known_damage(&self) -> BTreeMap<String, DamagedFile> {
+    pub fn known_damage(&self) -> BTreeMap<String, DamagedFile> {
         let mut found = BTreeMap::new();
         for (name, note) in notes::list(&self.dir) {
             match self.noted_damage(&name, note) {
@@ -167,7 +164,7 @@ fn state_problem(content: &[u8]) -> Option<String> {
 }
 
 fn json_problem(content: &[u8]) -> Option<String> {
-    json::read::<IgnoredAny>(content).err().map(|error| error.to_string())
+    folklore_formats::json::read::<IgnoredAny>(content).err().map(|error| error.to_string())
 }
 
 fn log_problem(format: Format, content: &[u8]) -> Option<String> {

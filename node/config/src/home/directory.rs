@@ -8,21 +8,19 @@ use std::{
     sync::Arc,
 };
 
+use folklore_api::ApiResult;
 use folklore_os::{Replacement, dirs};
+use folklore_store::integrity::{
+    checksum,
+    notes::{self, Note},
+};
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::error::HomeError;
-use crate::{
-    api::{ApiResult, json},
-    config::{Config, private_files::optional},
-    integrity::{
-        checksum,
-        notes::{self, Note},
-    },
-};
+use crate::{Config, private_files::optional};
 
-pub(crate) const IDENTITY: &str = "identity.key";
-pub(crate) const STORE: &str = "store";
+pub const IDENTITY: &str = "identity.key";
+pub const STORE: &str = "store";
 /// The largest file that is read whole. It holds the most tickets at their largest.
 const MAX_FILE_BYTES: u64 = 2 * 1024 * 1024;
 
@@ -42,7 +40,7 @@ impl Home {
     }
 
     /// Refers to `dir`, which need not hold a home yet.
-    pub(crate) fn at(dir: &Path) -> Self {
+    pub fn at(dir: &Path) -> Self {
         Self { dir: dir.to_owned(), config: None }
     }
 
@@ -77,20 +75,20 @@ impl Home {
         self.dir.join(STORE)
     }
 
-    pub(crate) fn database_file(&self) -> PathBuf {
+    pub fn database_file(&self) -> PathBuf {
         self.store_dir().join("bank").join("db")
     }
 
-    pub(crate) fn vectors_dir(&self) -> PathBuf {
+    pub fn vectors_dir(&self) -> PathBuf {
         self.store_dir().join("vectors")
     }
 
-    pub(crate) fn with_config(self, config: Arc<Config>) -> Self {
+    pub fn with_config(self, config: Arc<Config>) -> Self {
         Self { config: Some(config), ..self }
     }
 
     /// Reads the home's `folklore.toml`, unless the home has a configuration already.
-    pub(crate) fn configured(self) -> ApiResult<Self> {
+    pub fn configured(self) -> ApiResult<Self> {
         if self.config.is_some() {
             return Ok(self);
         }
@@ -99,7 +97,7 @@ impl Home {
     }
 
     /// The daemon's configuration, or else the defaults.
-    pub(crate) fn config(&self) -> Arc<Config> {
+    pub fn config(&self) -> Arc<Config> {
         self.config.clone().unwrap_or_else(|| Arc::new(Config::defaults(&self.dir)))
     }
 
@@ -114,15 +112,13 @@ impl Home {
     }
 
     /// Returns `None` if the file does not exist.
-    pub(crate) fn read_json<T: DeserializeOwned>(
-        &self,
-        name: &str,
-        remedy: &'static str,
-    ) -> Result<Option<T>, HomeError> {
-        self.read(name)?.map(|bytes| json::read(&bytes).map_err(|error| self.damaged(name, error, remedy))).transpose()
+    pub fn read_json<T: DeserializeOwned>(&self, name: &str, remedy: &'static str) -> Result<Option<T>, HomeError> {
+        self.read(name)?
+            .map(|bytes| folklore_formats::json::read(&bytes).map_err(|error| self.damaged(name, error, remedy)))
+            .transpose()
     }
 
-    pub(crate) fn write_json<T: Serialize>(&self, name: &str, value: &T) -> Result<(), HomeError> {
+    pub fn write_json<T: Serialize>(&self, name: &str, value: &T) -> Result<(), HomeError> {
         // A person may have edited the file, so it was used in spite of its checksum. The new one must not hide that.
         if self.read(name).ok().flatten().is_some_and(|old| checksum::is_wrong(&old)) {
             notes::add(&self.dir.join(name), Note::Lost);
@@ -138,7 +134,7 @@ impl Home {
     }
 
     /// Writes without indentation, for a large file that no person edits.
-    pub(crate) fn write_compact_json<T: Serialize>(&self, name: &str, value: &T) -> Result<(), HomeError> {
+    pub fn write_compact_json<T: Serialize>(&self, name: &str, value: &T) -> Result<(), HomeError> {
         let bytes = serde_json::to_vec(value)
             .map_err(|error| HomeError::Io { path: self.dir.join(name), source: io::Error::other(error) })?;
         self.write(name, &checksum::append(bytes))

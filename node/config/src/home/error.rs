@@ -5,13 +5,13 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_api::{ApiError, ErrorCode};
 use folklore_protocol::MAX_BANK_NAME_BYTES;
 
 use super::notice::DaemonNotice;
-use crate::api::{ApiError, ErrorCode};
 
 /// The most banks that a home can join. A ticket may be a few kilobytes, and `home.json` is read whole.
-pub const MAX_TICKETS: usize = 64;
+pub(crate) const MAX_TICKETS: usize = 64;
 pub(super) const CORRECT_OR_REMOVE: &str = "correct the file or remove it";
 
 /// Why an operation on a home failed. The home is unchanged.

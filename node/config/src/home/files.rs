@@ -16,7 +16,7 @@ use self::{
 
 /// The code that writes a file, and answers for its health.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum StoreKind {
+pub enum StoreKind {
     Database,
     Indexes,
     Threads,
@@ -80,7 +80,7 @@ enum Text {
 /// A step of erasing a lesson or a run. The steps run in this order: a run stays in the database until its traces are
 /// gone, so that an interrupted erasure can be repeated, and indexes follow the database's tombstones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Eraser {
+pub enum Eraser {
     ErrorLines,
     Episodes,
     LessonWriter,
@@ -94,7 +94,7 @@ pub(crate) enum Eraser {
 /// How a backup treats a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Backup {
+pub enum Backup {
     Copied,
     /// Its contents are written at one point in time, and its indexes are rebuilt.
     Dumped,
@@ -104,12 +104,12 @@ pub(crate) enum Backup {
 
 /// A kind of file or directory in a home.
 #[derive(Debug, Serialize)]
-pub(crate) struct HomeFile {
+pub struct HomeFile {
     /// Paths relative to the home. `*` stands for any part of a name.
     pub paths: &'static [&'static str],
     pub contents: &'static str,
     pub backup: Backup,
-    pub format: Format,
+    pub(crate) format: Format,
     #[serde(skip)]
     text: Text,
     /// The commands that erase what it says about lessons or conversations. Empty if none does.
@@ -167,7 +167,7 @@ const fn left_out(paths: &'static [&'static str], format: Format, text: Text, co
 }
 
 /// The first row that covers a path applies.
-pub(crate) const FILES: &[HomeFile] = &[
+pub const FILES: &[HomeFile] = &[
     copied(&["identity.*"], Key, Absent, "the node's private key, and the next one during a rotation"),
     copied(
         &["home.json", "applied-tickets.json"],
@@ -456,12 +456,12 @@ fn matches(pattern: &str, name: &str) -> bool {
 }
 
 /// The stores that the table names.
-pub(crate) fn stores() -> BTreeSet<StoreKind> {
+pub fn stores() -> BTreeSet<StoreKind> {
     FILES.iter().map(|row| row.format.store()).collect()
 }
 
 /// The steps of an erasure, in order.
-pub(crate) fn erasers() -> BTreeSet<Eraser> {
+pub fn erasers() -> BTreeSet<Eraser> {
     let eraser = |row: &HomeFile| match row.text {
         ErasedBy(eraser) => Some(eraser),
         Absent | Separate => None,
@@ -481,7 +481,7 @@ pub(super) fn row(path: &str) -> Option<&'static HomeFile> {
 /// Whether a backup copies the file or directory at `path`, which is relative and has forward slashes.
 ///
 /// A file without a row is copied if its directory holds copied files, so that a missing row loses nothing there.
-pub(crate) fn is_copied(path: &str) -> bool {
+pub fn is_copied(path: &str) -> bool {
     if let Some(row) = row(path) {
         return row.backup == Backup::Copied;
     }
@@ -492,12 +492,12 @@ pub(crate) fn is_copied(path: &str) -> bool {
 }
 
 /// Whether a row says that backups leave out the file at `path`.
-pub(crate) fn is_left_out(path: &str) -> bool {
+pub fn is_left_out(path: &str) -> bool {
     row(path).is_some_and(|row| row.backup == Backup::LeftOut)
 }
 
 /// The paths in a home that no row covers.
-pub(crate) fn unlisted(home: &Path) -> Vec<String> {
+pub fn unlisted(home: &Path) -> Vec<String> {
     let walk = WalkDir::new(home).min_depth(1).sort_by_file_name().into_iter();
     let entries = walk.filter_entry(|entry| row(&relative(home, entry.path())).is_none()).flatten();
     let is_temporary = |entry: &walkdir::DirEntry| matches(".tmp*", &entry.file_name().to_string_lossy());

@@ -6,12 +6,14 @@ use std::{
 };
 
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
+use folklore_api::Ticket;
 use folklore_os::{file, private};
 use folklore_protocol::{
     AuthorId, Keypair, MAX_BANK_NAME_BYTES,
     canonical::{Lines, normalise},
 };
 use folklore_store::{
+    integrity::{Flaw, checksum},
     redact::{Classes, redact},
     storage::bank::BankInfo,
 };
@@ -22,17 +24,13 @@ use super::{
     manifest::{LAYOUT, MANIFEST, Manifest},
     serving::HomeLock,
 };
-use crate::{
-    api::ticket::Ticket,
-    config::settings::DEFAULT_BANK_NAME,
-    integrity::{Flaw, checksum},
-};
+use crate::settings::DEFAULT_BANK_NAME;
 
 const NEXT_IDENTITY: &str = "identity.next";
 const RESTORE_KEY: &str = "restore the key from a backup";
 
 /// Refuses a name that looks like a secret. Peers use names verbatim, so it cannot be redacted.
-pub(crate) fn refuse_secret(what: &'static str, name: &str) -> Result<(), HomeError> {
+pub fn refuse_secret(what: &'static str, name: &str) -> Result<(), HomeError> {
     match redact(name, Classes::CREDENTIAL).fired.first() {
         Some(fired) => Err(HomeError::SecretName { what, rule: fired.rule }),
         None => Ok(()),
@@ -47,12 +45,12 @@ impl Home {
     }
 
     /// Like [`Home::create`], with re-ranking on by default if the home is new.
-    pub(crate) fn create_for_user(dir: &Path, bank: &str) -> Result<(Self, bool), HomeError> {
+    pub fn create_for_user(dir: &Path, bank: &str) -> Result<(Self, bool), HomeError> {
         Self::create_from(dir, bank, Manifest { rerank: true, ..Manifest::default() })
     }
 
     /// Creates a temporary home for a key that is kept elsewhere. An existing home keeps its own key.
-    pub(crate) fn create_with_key(dir: &Path, key: &Keypair) -> Result<Self, HomeError> {
+    pub fn create_with_key(dir: &Path, key: &Keypair) -> Result<Self, HomeError> {
         let (home, is_new) = Self::create(dir, DEFAULT_BANK_NAME)?;
         if is_new {
             home.write_key(IDENTITY, key)?;
@@ -122,26 +120,26 @@ impl Home {
     }
 
     /// The new key of an unfinished rotation.
-    pub(crate) fn next_key(&self) -> Result<Option<Keypair>, HomeError> {
+    pub fn next_key(&self) -> Result<Option<Keypair>, HomeError> {
         self.read_key(NEXT_IDENTITY)
     }
 
     /// Saves a new key beside the current one.
-    pub(crate) fn stage_key(&self, lock: &HomeLock, key: &Keypair) -> Result<(), HomeError> {
+    pub fn stage_key(&self, lock: &HomeLock, key: &Keypair) -> Result<(), HomeError> {
         let _one_at_a_time = lock.change();
         self.write_json(MANIFEST, &Manifest { founder: Some(self.bank()?.owner.to_string()), ..self.manifest()? })?;
         self.write_key(NEXT_IDENTITY, key)
     }
 
     /// Replaces the current key with the staged one.
-    pub(crate) fn promote_key(&self, _lock: &HomeLock) -> Result<(), HomeError> {
+    pub fn promote_key(&self, _lock: &HomeLock) -> Result<(), HomeError> {
         let renamed = file::rename(&self.dir.join(NEXT_IDENTITY), &self.dir.join(IDENTITY));
         renamed.and_then(|()| file::sync(&self.dir)).map_err(HomeError::io(&self.dir))
     }
 
     /// Installs an unrelated key and a new bank for it to own. `former_bank` keeps the previous one as a joined bank.
     /// Returns the file to which the previous key was moved. The home is valid after each step.
-    pub(crate) fn replace_identity(
+    pub fn replace_identity(
         &self,
         lock: &HomeLock,
         key: &Keypair,
@@ -173,7 +171,7 @@ impl Home {
     }
 
     /// The key with the seed in these 64 hex digits.
-    pub(crate) fn parse_key(hex: &[u8]) -> Option<Keypair> {
+    pub fn parse_key(hex: &[u8]) -> Option<Keypair> {
         let seed = HEXLOWER_PERMISSIVE.decode(hex.trim_ascii()).ok()?;
         Some(Keypair::from_seed(&seed.try_into().ok()?))
     }

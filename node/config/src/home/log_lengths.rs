@@ -11,12 +11,12 @@ use std::{
 };
 
 use folklore_os::file::FileExt;
-
-use super::{directory::Home, error::HomeError, files::FILES};
-use crate::integrity::{
+use folklore_store::integrity::{
     self, checksum,
     notes::{self, Note},
 };
+
+use super::{directory::Home, error::HomeError, files::FILES};
 
 const FILE: &str = "log-lengths.json";
 /// The newest logs of each kind that are covered. Each costs a read at a stop and at a start.
@@ -24,7 +24,7 @@ const MAX_LOGS: usize = 1_024;
 
 impl Home {
     /// Call this when nothing writes to the home any more.
-    pub(crate) fn save_log_lengths(&self) -> Result<(), HomeError> {
+    pub fn save_log_lengths(&self) -> Result<(), HomeError> {
         let mut lengths = BTreeMap::new();
         for row in FILES.iter().filter(|row| row.format.is_log()) {
             let with_metadata = |name: String| Some((fs::metadata(self.dir.join(&name)).ok()?, name));
@@ -40,7 +40,7 @@ impl Home {
     }
 
     /// Notes the truncated logs, and deletes the lengths. Call this before any log is written.
-    pub(crate) fn check_log_lengths(&self) -> Result<(), HomeError> {
+    pub fn check_log_lengths(&self) -> Result<(), HomeError> {
         for name in self.truncated_logs() {
             notes::add(&self.dir.join(name), Note::Lost);
         }

@@ -14,7 +14,7 @@ struct Mailbox {
 }
 
 /// Whether the home has joined a team with `--ci`. One whose file cannot be read may have.
-pub(crate) fn is_sandbox(home: &Path) -> bool {
+pub fn is_sandbox(home: &Path) -> bool {
     match Home::at(home).read_json::<Vec<Mailbox>>(MAILBOXES, "") {
         Ok(mailboxes) => mailboxes.unwrap_or_default().iter().any(|mailbox| mailbox.ci),
         Err(_) => true,

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, fmt::Display, io};
 
+use folklore_api::Ticket;
 use folklore_protocol::BankId;
 use folklore_store::catalogue::QueryOnly;
 use serde::{Deserialize, Serialize};
@@ -11,7 +12,6 @@ use super::{
     error::{HomeError, MAX_TICKETS},
     serving::HomeLock,
 };
-use crate::api::ticket::Ticket;
 
 pub(super) const MANIFEST: &str = "home.json";
 /// The layout version of a new home.
@@ -49,7 +49,7 @@ pub(super) struct Manifest {
 
 /// A copy of the store's settings for a joined bank, with which a node rejoins after losing them.
 #[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Membership {
+pub struct Membership {
     /// Whether writes go to this bank while none is pinned.
     pub is_default: bool,
     pub query_only: Option<QueryOnly>,
@@ -116,18 +116,14 @@ impl Home {
     }
 
     /// Replaces each saved ticket with the result of `edit`, or removes it.
-    pub(crate) fn edit_tickets(
-        &self,
-        lock: &HomeLock,
-        edit: impl Fn(Ticket) -> Option<Ticket>,
-    ) -> Result<(), HomeError> {
+    pub fn edit_tickets(&self, lock: &HomeLock, edit: impl Fn(Ticket) -> Option<Ticket>) -> Result<(), HomeError> {
         let _one_at_a_time = lock.change();
         let tickets = self.tickets()?.into_iter().filter_map(edit).map(|ticket| ticket.to_string()).collect();
         self.write_json(MANIFEST, &Manifest { tickets, ..self.manifest()? })
     }
 
     /// Has no entry for a bank that no daemon has joined yet.
-    pub(crate) fn memberships(&self) -> Result<BTreeMap<BankId, Membership>, HomeError> {
+    pub fn memberships(&self) -> Result<BTreeMap<BankId, Membership>, HomeError> {
         let mut memberships = BTreeMap::new();
         for (id, membership) in self.manifest()?.memberships {
             memberships.insert(id.parse::<BankId>().map_err(|error| self.damaged_manifest(error))?, membership);
@@ -136,7 +132,7 @@ impl Home {
     }
 
     /// Saves the membership of each ticket's bank, and drops all others. If `current` has none, the saved one stays.
-    pub(crate) fn save_memberships(
+    pub fn save_memberships(
         &self,
         lock: &HomeLock,
         current: impl Fn(&BankId) -> Option<Membership>,
@@ -158,18 +154,18 @@ impl Home {
     }
 
     /// The default bank, if the user pinned one.
-    pub(crate) fn pinned_bank(&self) -> Result<Option<BankId>, HomeError> {
+    pub fn pinned_bank(&self) -> Result<Option<BankId>, HomeError> {
         let pinned = self.manifest()?.pinned.map(|id| id.parse::<BankId>()).transpose();
         pinned.map_err(|error| self.damaged(MANIFEST, error, "run 'folklore bank use NAME'"))
     }
 
-    pub(crate) fn pin_bank(&self, lock: &HomeLock, bank: BankId) -> Result<(), HomeError> {
+    pub fn pin_bank(&self, lock: &HomeLock, bank: BankId) -> Result<(), HomeError> {
         let _one_at_a_time = lock.change();
         self.write_json(MANIFEST, &Manifest { pinned: Some(bank.to_string()), ..self.manifest()? })
     }
 
     /// Moves the home to the layout that allows compression, which earlier releases refuse to open.
-    pub(crate) fn allow_compression(&self, lock: &HomeLock) -> Result<(), HomeError> {
+    pub fn allow_compression(&self, lock: &HomeLock) -> Result<(), HomeError> {
         let _one_at_a_time = lock.change();
         match self.manifest()? {
             Manifest { version: COMPRESSED_LAYOUT, .. } => Ok(()),
@@ -178,7 +174,7 @@ impl Home {
     }
 
     /// The default of `recall.rerank`. False if the manifest cannot be read.
-    pub(crate) fn reranks_by_default(&self) -> bool {
+    pub fn reranks_by_default(&self) -> bool {
         self.manifest().is_ok_and(|manifest| manifest.rerank)
     }
 

@@ -2,9 +2,8 @@
 
 use std::net::SocketAddr;
 
+use folklore_api::Build;
 use serde::{Deserialize, Serialize};
-
-use crate::api::version::Build;
 
 /// The running daemon's address and token. `Debug` leaves the token out.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,12 +24,12 @@ impl std::fmt::Debug for DaemonNotice {
 
 /// The contents of `daemon.json`.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct DaemonFile {
+pub struct DaemonFile {
     #[serde(flatten)]
     pub notice: DaemonNotice,
     #[serde(flatten)]
     pub build: Build,
-    /// See [`crate::config::environment::missing_variables`].
+    /// See [`crate::environment::missing_variables`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missing_variables: Vec<String>,
     /// `DEVICE:INODE` of the home that the daemon serves. Older daemons do not write it.

@@ -11,6 +11,10 @@ use std::{
 };
 
 use folklore_os::file::FileExt;
+use folklore_store::integrity::{
+    self, Flaw,
+    notes::{self, Note},
+};
 
 use super::{
     damage::line_flaw,
@@ -18,16 +22,10 @@ use super::{
     error::HomeError,
     files::{self, Format},
 };
-use crate::{
-    config::private_files::optional,
-    integrity::{
-        self, Flaw,
-        notes::{self, Note},
-    },
-};
+use crate::private_files::optional;
 
 /// What was done about a damaged file.
-pub(crate) enum Repair {
+pub enum Repair {
     DeletedFile,
     DeletedLines(usize),
     /// The damaged data was gone already.
@@ -36,7 +34,7 @@ pub(crate) enum Repair {
 }
 
 impl Home {
-    pub(crate) fn repair_files(&self) -> Result<BTreeMap<PathBuf, Repair>, HomeError> {
+    pub fn repair_files(&self) -> Result<BTreeMap<PathBuf, Repair>, HomeError> {
         if !self.truncated_logs().is_empty() {
             self.check_log_lengths()?;
         }

@@ -2,6 +2,7 @@
 
 use std::{fs::File, time::Duration};
 
+use folklore_api::Build;
 use folklore_os::{file, lock, private};
 use parking_lot::{Mutex, MutexGuard};
 
@@ -10,9 +11,9 @@ use super::{
     error::HomeError,
     notice::{DaemonFile, DaemonNotice},
 };
-use crate::{api::version::Build, config::environment};
+use crate::environment;
 
-pub(crate) const LOCK: &str = "lock";
+pub const LOCK: &str = "lock";
 pub(crate) const DAEMON: &str = "daemon.json";
 const TOKEN: &str = "door.token";
 const LISTENING_NOTICE: &str = "listening.notice";
@@ -56,7 +57,7 @@ impl Home {
         Ok(self.daemon_file()?.map(|file| file.notice))
     }
 
-    pub(crate) fn daemon_file(&self) -> Result<Option<DaemonFile>, HomeError> {
+    pub fn daemon_file(&self) -> Result<Option<DaemonFile>, HomeError> {
         let remedy = "remove it and start the daemon again";
         let Some(file) = self.read_json::<DaemonFile>(DAEMON, remedy)? else { return Ok(None) };
         // A copy of a live home contains the address and token of the original's daemon.
@@ -90,14 +91,14 @@ impl Home {
     }
 
     /// Leaves a warning about where the daemon listens for its clients to show, or removes an earlier daemon's.
-    pub(crate) fn set_listening_warning(&self, warning: Option<&str>) -> Result<(), HomeError> {
+    pub fn set_listening_warning(&self, warning: Option<&str>) -> Result<(), HomeError> {
         match warning {
             Some(warning) => self.write(LISTENING_NOTICE, warning.as_bytes()),
             None => self.remove(LISTENING_NOTICE),
         }
     }
 
-    pub(crate) fn listening_warning(&self) -> Option<String> {
+    pub fn listening_warning(&self) -> Option<String> {
         String::from_utf8(self.read(LISTENING_NOTICE).ok()??).ok()
     }
 

@@ -14,12 +14,12 @@ use super::{
     DEFAULT_CALLS_AN_HOUR, DEFAULT_ENDED, DEFAULT_JUDGE, DEFAULT_PROCEDURES, DEFAULT_PROMPT_BYTES,
     DEFAULT_TOKENS_AN_HOUR, InductionError, InductionOptions, PROVIDERS, Target, check_range,
 };
-use crate::config::{declare::section, environment, kind::Kind};
+use crate::{declare::section, environment, kind::Kind};
 
 /// The most jobs that run at once at one service.
-pub(crate) const MAX_CONCURRENCY: usize = 16;
+pub const MAX_CONCURRENCY: usize = 16;
 /// The window that the `fleet` commands set.
-pub(crate) const FLEET_WINDOW: u32 = 100;
+pub const FLEET_WINDOW: u32 = 100;
 const MAX_WINDOW: usize = 200;
 /// Kept low, because hosted services limit the request rate.
 const HOSTED_CONCURRENCY: usize = 4;
@@ -30,13 +30,13 @@ const DEFAULT_EPISODE_WAIT_S: u32 = 20;
 
 /// The `induction` section of the configuration.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct InductionSettings {
+pub struct InductionSettings {
     pub options: InductionOptions,
     pub tuning: Tuning,
 }
 
 impl InductionSettings {
-    pub fn from_fields(fields: Map<String, Value>) -> Result<Self, InductionError> {
+    pub(crate) fn from_fields(fields: Map<String, Value>) -> Result<Self, InductionError> {
         let tuning: Tuning = deserialize(&fields)?;
         tuning.check()?;
         // The `fleet` commands save these keys also where only the daemon's environment names the model.
@@ -55,7 +55,7 @@ section! {
     /// on loopback.
     #[derive(Debug, Clone, Deserialize)]
     #[serde(default)]
-    pub(crate) struct Tuning {
+    pub struct Tuning {
         /// The client or API that writes lessons. Without one, the daemon calls no model by itself.
         #[setting(kind = Kind::Choice(&PROVIDERS), needs = &["model"], when = &["openai", "anthropic"])]
         provider: Option<String>,
@@ -79,12 +79,12 @@ section! {
         /// [rules](../concepts/rules.md), gets the system prompt's fixed text, and merges other sites' rules. The first
         /// `fleet init` or `fleet join` sets 100, and so does the `fleet` command that adds a site's first model.
         #[setting(shown_default = 1)]
-        pub(crate) window: Option<usize>,
+        pub window: Option<usize>,
         /// Keep a [playbook](../concepts/playbook.md) for each of a fleet's agents with tools, and add it to the prompt
         /// of every run. The site then keeps such runs even without a grade, and the model is sent them with the tools'
         /// definitions. It needs a `window` above 1. The first `fleet init` or `fleet join` sets it.
         #[setting(shown_default = false)]
-        pub(crate) playbook: Option<bool>,
+        pub playbook: Option<bool>,
         /// After an unanswered request for a lesson, a conversation that is idle for this many seconds goes to the
         /// learning model at once.
         #[setting(shown_default = DEFAULT_EPISODE_WAIT_S)]
@@ -103,7 +103,7 @@ section! {
         /// Let the model make a safety check of other nodes' lessons, so that [dangerous
         /// ones](../concepts/security.md#dangerous-lessons) are pending review.
         #[setting(shown_default = true)]
-        pub(crate) screen: Option<bool>,
+        pub screen: Option<bool>,
         /// Also extract procedures.
         #[setting(shown_default = DEFAULT_PROCEDURES)]
         procedures: Option<bool>,
@@ -167,16 +167,16 @@ impl Tuning {
     }
 
     /// Whether the writer may read different tasks together.
-    pub(crate) fn has_wide_window(&self) -> bool {
+    pub fn has_wide_window(&self) -> bool {
         self.window > Some(1)
     }
 
-    pub(crate) fn has_playbooks(&self) -> bool {
+    pub fn has_playbooks(&self) -> bool {
         self.playbook == Some(true) && self.has_wide_window()
     }
 
     /// How long an episode is left to its agent. `None` if reflection is off.
-    pub(crate) fn episode_wait(&self, options: &InductionOptions) -> Option<Duration> {
+    pub fn episode_wait(&self, options: &InductionOptions) -> Option<Duration> {
         let is_on = options.provider.is_some() && self.episodes.or(options.ended).unwrap_or(DEFAULT_ENDED);
         if !is_on {
             return None;
@@ -195,7 +195,7 @@ impl Tuning {
     }
 
     /// The client that `target` names, if it names one. It gets its temporary folders in `scratch`.
-    pub(crate) fn client(&self, target: &Target, scratch: PathBuf) -> Option<ClientModel> {
+    pub fn client(&self, target: &Target, scratch: PathBuf) -> Option<ClientModel> {
         let model = ClientModel::new(target.client()?, target.model.clone(), scratch)
             .with_inherited_key(self.client_key.unwrap_or_default())
             .with_inherited_folder(!environment::is_from_session())
@@ -203,22 +203,22 @@ impl Tuning {
         Some(model)
     }
 
-    pub(crate) fn sampling(&self, target: &Target) -> Sampling {
+    pub fn sampling(&self, target: &Target) -> Sampling {
         let Self { temperature, reasoning_effort, .. } = self.of(target).cloned().unwrap_or_default();
         Sampling { temperature, reasoning_effort }
     }
 
-    pub(crate) fn context_tokens(&self, target: &Target) -> Option<u64> {
+    pub fn context_tokens(&self, target: &Target) -> Option<u64> {
         self.of(target)?.context_tokens
     }
 
     /// A local server queues parallel requests, which then time out. A client shares its rate limit with the user.
-    pub(crate) fn concurrency(&self, target: &Target) -> usize {
+    pub fn concurrency(&self, target: &Target) -> usize {
         let default = if target.is_self_hosted() || target.client().is_some() { 1 } else { HOSTED_CONCURRENCY };
         self.configured_concurrency(target).unwrap_or(default)
     }
 
-    pub(crate) fn configured_concurrency(&self, target: &Target) -> Option<usize> {
+    pub fn configured_concurrency(&self, target: &Target) -> Option<usize> {
         self.of(target)?.concurrency
     }
 }

@@ -1,17 +1,15 @@
 //! The keys of the `embedder` section.
 //!
-//! The provider decides which type holds their values: see [`crate::embedding::EmbedderSettings`].
+//! The provider decides which type holds their values: see `EmbedderSettings`.
 
 #![allow(dead_code, reason = "the fields only declare keys")]
 
+use folklore_embedding::{DEFAULT_REVISION, DEFAULT_TEXTS_AN_HOUR};
 use folklore_models::embed::DEFAULT_BATCH;
 
-use crate::{
-    config::{declare::section, kind::Kind},
-    embedding::{DEFAULT_REVISION, DEFAULT_TEXTS_AN_HOUR},
-};
+use crate::{declare::section, kind::Kind};
 
-pub(crate) const EMBEDDERS: [&str; 4] = ["builtin", "local", "openai", "gemini"];
+pub const EMBEDDERS: [&str; 4] = ["builtin", "local", "openai", "gemini"];
 
 section! {
     /// The [embedder](../guides/models.md#embedders) turns texts into vectors for search.

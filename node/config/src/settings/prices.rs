@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::LazyLock};
 use regex::Regex;
 use serde::Deserialize;
 
-use crate::config::{declare::section, kind::Kind};
+use crate::{declare::section, kind::Kind};
 
 section! {
     /// [What a model costs](../guides/control-group.md#money), in US dollars for a million tokens. `NAME` is the
@@ -33,11 +33,11 @@ section! {
 }
 
 /// The keys of a model's prices, which are the kinds of token that are billed apart.
-pub(crate) const TOKEN_KINDS: [&str; 5] = ["input", "cache_read", "cache_write", "cache_write_long", "output"];
+pub const TOKEN_KINDS: [&str; 5] = ["input", "cache_read", "cache_write", "cache_write_long", "output"];
 
 /// The prices under one name in the settings.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct PriceTable {
+pub struct PriceTable {
     /// As the settings spell it.
     pub name: String,
     /// For each of [`TOKEN_KINDS`].
@@ -54,10 +54,10 @@ pub(crate) enum PriceError {
 
 /// Dollars for a million tokens, by model and tier.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Prices(BTreeMap<String, PriceTable>);
+pub struct Prices(BTreeMap<String, PriceTable>);
 
 impl Prices {
-    pub fn checked(settings: BTreeMap<String, PriceSettings>) -> Result<Self, PriceError> {
+    pub(crate) fn checked(settings: BTreeMap<String, PriceSettings>) -> Result<Self, PriceError> {
         let mut tables = BTreeMap::new();
         for (name, PriceSettings { input, output, cache_read, cache_write, cache_write_long }) in settings {
             if input.is_none() || output.is_none() {
@@ -91,7 +91,7 @@ impl Prices {
 }
 
 /// The name under which the settings have the prices of a model in a tier, and under which reports list it.
-pub(crate) fn priced_name(model: &str, tier: Option<&str>) -> String {
+pub fn priced_name(model: &str, tier: Option<&str>) -> String {
     match tier {
         Some(tier) => format!("{model} ({tier})"),
         None => model.to_owned(),

@@ -5,25 +5,23 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_api::TokenScope;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    api::TokenScope,
-    config::{
-        declare::section,
-        kind::{HasKind, Kind},
-    },
+    declare::section,
+    kind::{HasKind, Kind},
 };
 
 pub(crate) const DEFAULT_BANK_NAME: &str = "home";
 const DEFAULT_GATEWAY_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 7878);
-pub(crate) const LOG_FORMATS: [&str; 2] = ["text", "json"];
+pub const LOG_FORMATS: [&str; 2] = ["text", "json"];
 
 section! {
     /// The node's own [bank](../concepts/banks.md), and a bank to [join at start](configuration.md#joining-at-start).
     #[derive(Deserialize)]
     #[serde(default)]
-    pub(crate) struct BankSettings {
+    pub struct BankSettings {
         /// The name of the node's own bank, if `up` creates the data directory.
         pub name: String = DEFAULT_BANK_NAME.into(),
         /// The ticket of a bank to join at start.
@@ -50,7 +48,7 @@ section! {
     /// How this node [appears to the members](../guides/monitoring.md#members) of its private banks.
     #[derive(Deserialize)]
     #[serde(default)]
-    pub(crate) struct NodeSettings {
+    pub struct NodeSettings {
         /// The machine's name, cut to 64 bytes. The default is the host name, or none if `always_on` is false.
         pub name: Option<String>,
         /// If true, members report this node whenever it vanishes. If false, they never do. The default is true with
@@ -64,7 +62,7 @@ section! {
     /// The daemon logs to stderr. A background daemon logs to `daemon.log` in the data directory.
     #[derive(Deserialize)]
     #[serde(default)]
-    pub(crate) struct LogSettings {
+    pub struct LogSettings {
         /// The format of each line.
         pub format: LogFormat,
         /// How much is logged. `-v` and `FOLKLORE_LOG` override it.
@@ -74,7 +72,7 @@ section! {
 
 #[derive(Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum LogFormat {
+pub enum LogFormat {
     #[default]
     Text,
     Json,
@@ -87,7 +85,7 @@ impl HasKind for LogFormat {
 /// The value is the equivalent number of `-v` flags.
 #[derive(Clone, Copy, Default, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum LogLevel {
+pub enum LogLevel {
     #[default]
     Warn = 0,
     Info = 1,
@@ -103,7 +101,7 @@ section! {
     /// yours to choose.
     #[derive(Deserialize)]
     #[serde(default)]
-    pub(crate) struct TokenSettings {
+    pub struct TokenSettings {
         /// A file with a secret of 32 or more characters, or one on each line during a [rotation](gateway.md#rotation).
         pub file: Option<PathBuf>,
         /// What the token may do. The default is `write`.
@@ -121,7 +119,7 @@ section! {
     /// How the daemon syncs with a git [mailbox](../guides/team.md#the-mailbox).
     #[derive(Clone, Deserialize)]
     #[serde(default)]
-    pub(crate) struct MailboxSettings {
+    pub struct MailboxSettings {
         /// The time between fetches while agents work in the team's project.
         #[setting(kind = Kind::Seconds)]
         pub interval_seconds: u64 = 60,
@@ -141,7 +139,7 @@ section! {
     /// How the daemon stores what agents teach through [MCP](api.md#mcp).
     #[derive(Deserialize)]
     #[serde(default)]
-    pub(crate) struct McpSettings {
+    pub struct McpSettings {
         /// A lesson applies in every project, not only in the one that it was taught in. Standing instructions,
         /// decisions and answers to a request keep their project.
         pub all_projects: bool,
@@ -153,7 +151,7 @@ section! {
     /// gateway reads them when it starts, unless it uses a remote daemon.
     #[derive(Deserialize)]
     #[serde(default)]
-    pub(crate) struct GatewaySettings {
+    pub struct GatewaySettings {
         /// The base URL of the model server that agents call.
         #[setting(kind = Kind::Url)]
         pub upstream: Option<String>,
@@ -180,7 +178,7 @@ section! {
     /// How lessons are found.
     #[derive(Deserialize)]
     #[serde(default)]
-    pub(crate) struct RecallSettings {
+    pub struct RecallSettings {
         /// [Re-rank](../guides/models.md#re-ranking) the best hits with a small transformer, which is downloaded once.
         /// By default this is on, except in a data directory that release 0.1.1 or an earlier one made.
         pub rerank: Option<bool>,
@@ -193,7 +191,7 @@ section! {
     /// Whether a fleet's agents are told [how similar cases were decided](../concepts/precedents.md).
     #[derive(Clone, Deserialize)]
     #[serde(default)]
-    pub(crate) struct PrecedentSettings {
+    pub struct PrecedentSettings {
         /// Keep each graded run's task and short answers for a year, and give each task its precedents. The first
         /// `fleet init` or `fleet join` sets it.
         #[setting(shown_default = false)]
@@ -216,7 +214,7 @@ section! {
     /// How long the [threads](../guides/runs.md#threads) of checkpointers are kept.
     #[derive(Deserialize)]
     #[serde(default)]
-    pub(crate) struct ThreadSettings {
+    pub struct ThreadSettings {
         /// A thread without a write for this long is deleted, at every member of its bank. By default none is.
         #[setting(kind = Kind::Seconds)]
         pub keep_seconds: Option<u64>,
@@ -227,7 +225,7 @@ section! {
     /// A second listener for the HTTP API, which [serves other machines](../guides/deployment.md#serve-other-machines).
     #[derive(Debug, Clone, Deserialize)]
     #[serde(default, deny_unknown_fields)]
-    pub(crate) struct ServeSettings {
+    pub struct ServeSettings {
         /// Where to listen. It needs `tls_cert` or `behind_proxy`.
         #[setting(needs = &["tls_cert", "behind_proxy"])]
         pub address: Option<SocketAddr>,
@@ -245,7 +243,7 @@ section! {
 }
 
 impl ServeSettings {
-    pub fn relative_to(mut self, home: &Path) -> Self {
+    pub(crate) fn relative_to(mut self, home: &Path) -> Self {
         self.tls_cert = self.tls_cert.map(|path| home.join(path));
         self.tls_key = self.tls_key.map(|path| home.join(path));
         self
@@ -256,7 +254,7 @@ section! {
     /// What [hooks](../concepts/learning.md#hooks) ask of agents, and how long conversations are kept.
     #[derive(Debug, Clone, Deserialize)]
     #[serde(default, deny_unknown_fields)]
-    pub(crate) struct HookSettings {
+    pub struct HookSettings {
         /// Invite and ask agents to write lessons.
         pub ask: bool = true,
         /// The share of conversations, from 0 to 1, in the [control group](../guides/control-group.md), which gets no
@@ -286,7 +284,7 @@ section! {
 pub(crate) struct InvalidShare;
 
 impl HookSettings {
-    pub fn checked(self) -> Result<Self, InvalidShare> {
+    pub(crate) fn checked(self) -> Result<Self, InvalidShare> {
         if (0.0..=1.0).contains(&self.control_share) { Ok(self) } else { Err(InvalidShare) }
     }
 }

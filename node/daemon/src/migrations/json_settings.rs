@@ -7,17 +7,14 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_api::{ApiError, ApiResult};
+use folklore_config::{
+    TomlEdit, check_setting,
+    private_files::{self as files, FileError},
+    read_text, toml_file,
+};
 use folklore_os::{dirs::canonicalize, private};
 use serde_json::{Map, Value};
-
-use crate::{
-    api::{ApiError, ApiResult, json},
-    config::{
-        TomlEdit, check_setting,
-        private_files::{self as files, FileError},
-        read_text, toml_file,
-    },
-};
 
 /// The sections that had a file `SECTION.json`.
 const SECTIONS: [&str; 5] = ["network", "serve", "embedder", "induction", "hooks"];
@@ -74,7 +71,8 @@ fn read(path: &Path, section: &str) -> ApiResult<Option<BTreeMap<String, Value>>
         ApiError::failed(format!("{} is damaged ({reason}): correct the file or remove it", path.display()))
     };
     let Some(text) = files::at(path, || files::optional(read_text(path)))? else { return Ok(None) };
-    let mut fields: Map<String, Value> = json::read(text.as_bytes()).map_err(|error| damaged(&error))?;
+    let mut fields: Map<String, Value> =
+        folklore_formats::json::read(text.as_bytes()).map_err(|error| damaged(&error))?;
     // `bootstrap` was another name of `peers`, and a file could have both.
     if let Some(Value::Array(alias)) = fields.get("bootstrap").cloned()
         && let Value::Array(peers) = fields.entry("peers").or_insert(Value::Array(Vec::new()))

@@ -11,19 +11,13 @@ mod rule_records;
 use std::path::Path;
 
 use clap::ArgMatches;
-
-use crate::{
-    api::{ApiError, ApiResult},
-    config::{
-        home::{Home, HomeLock},
-        toml_file,
-    },
-    learning::writer::move_into_run_log,
-    memory::Memory,
-};
+use folklore_api::{ApiError, ApiResult};
+use folklore_api_handlers::Memory;
+use folklore_config::{Home, HomeLock, toml_file};
+use folklore_writer::move_into_run_log;
 
 /// Called by each command that reads the settings, because it would misread them otherwise. `flags` are those of `up`.
-pub(crate) fn before_reading_settings(dir: &Path, flags: &ArgMatches) -> ApiResult<()> {
+pub fn before_reading_settings(dir: &Path, flags: &ArgMatches) -> ApiResult<()> {
     json_settings::move_into_toml(dir, toml_file::named(flags))
 }
 

@@ -1,16 +1,12 @@
 //! Moves the usage of the recorded runs that release 0.1.8 has left open from `hooks/turns` into the run log.
 
+use folklore_api::{ApiResult, TimeMs};
+use folklore_formats::usage::UsageByModel;
+use folklore_ingest::Ingest;
+use folklore_recall::TrialRun;
+use folklore_run_log::{LiveRuns, ReportedCall};
 use folklore_store::storage::runs::log::RunInfo;
 use serde::Deserialize;
-
-use crate::{
-    api::{ApiResult, TimeMs, UsageByModel},
-    learning::{
-        ingest::Ingest,
-        live_run::{LiveRuns, ReportedCall},
-    },
-    recall::results::TrialRun,
-};
 
 #[derive(Deserialize)]
 #[serde(rename_all = "kebab-case")]

@@ -1,9 +1,7 @@
 //! Removes the switches that the `fleet` commands used to write, and whose behaviour is now always on.
 
-use crate::{
-    api::ApiResult,
-    config::{Change, TomlEdit, home::Home},
-};
+use folklore_api::ApiResult;
+use folklore_config::{Change, Home, TomlEdit};
 
 /// A switch that is off stays, so that each start warns of it. So does a file outside the home, which other nodes may
 /// share.

@@ -8,22 +8,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_api::ApiResult;
 use folklore_fixes::tags::Tags;
+use folklore_ingest::Ingest;
+use folklore_privacy::is_automatic;
 use folklore_protocol::{
     BankId, Claim, History, LessonId, Record, canonical,
     rulebook::{Change, Loss, Maker, Revision},
 };
+use folklore_recall::{WENT_BACK, evidence_in, is_removal, reason_for, restored_from};
 use folklore_store::{lesson_class::LessonMark, storage::bank::MAX_SETTING_BYTES};
-
-use crate::{
-    api::ApiResult,
-    learning::ingest::Ingest,
-    privacy::sanitize::is_automatic,
-    recall::{
-        retraction::{WENT_BACK, is_removal, reason_for},
-        rules::{evidence_in, restored_from},
-    },
-};
 
 /// The reason with which release 0.1.7 ended a rule that it had learned again after a person's decision.
 const OVERRULED: &str = "A person overruled one of its runs. The rule is learned again from the other runs.";

@@ -11,13 +11,13 @@ use folklore_store::search::embed::{EmbedError, Embedder, EmbedderIdentity};
 use folklore_transformer::{ModelConfig, SentenceModel};
 
 use super::LocalOptions;
-use crate::embedding::hub::{HubError, Snapshot};
+use crate::hub::{HubError, Snapshot};
 
 const DEFAULT_OWNER: &str = "sentence-transformers";
 
 impl LocalOptions {
     /// The model's folder. A repository is downloaded unless it is cached.
-    pub async fn fetch(&self, show_progress: bool) -> Result<PathBuf, String> {
+    pub(crate) async fn fetch(&self, show_progress: bool) -> Result<PathBuf, String> {
         Self::check_built()?;
         let (model, folder) = (self.model(), PathBuf::from(self.model()));
         if folder.is_relative() {
@@ -30,7 +30,7 @@ impl LocalOptions {
         }
     }
 
-    pub fn load(&self, folder: &Path) -> Result<Arc<dyn Embedder>, String> {
+    pub(crate) fn load(&self, folder: &Path) -> Result<Arc<dyn Embedder>, String> {
         let remedy =
             if Path::new(self.model()).is_relative() { "delete it to download it again" } else { "replace it" };
         let failed = |error: String| format!("the model in {} is unusable ({error}); {remedy}", folder.display());
@@ -45,7 +45,7 @@ impl LocalOptions {
 }
 
 /// Loads a model that needs no prefixes, and whose files are known to be those of `commit`.
-pub(in crate::embedding) fn load_pinned(
+pub(crate) fn load_pinned(
     folder: &Path,
     name: &str,
     commit: &str,

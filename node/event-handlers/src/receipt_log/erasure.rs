@@ -2,11 +2,11 @@
 
 use std::collections::HashSet;
 
-use super::{Line, Receipt, ReceiptLog, Segment, Span};
-use crate::{
-    conversations::files::{self, FileError},
-    integrity,
-};
+use folklore_config::private_files::{self as files, FileError};
+use folklore_events::Receipt;
+use folklore_store::integrity;
+
+use super::{Line, ReceiptLog, Segment, Span};
 
 impl ReceiptLog {
     /// A text stays if another conversation has it too, unless it repeats one of `tasks`. Those also find the texts

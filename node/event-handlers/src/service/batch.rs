@@ -1,28 +1,19 @@
-//! Serves a gateway's [batch](crate::conversations::batch): finds its conversation, and handles its events in order.
+//! Serves a gateway's batch: finds its conversation, and handles its events in order.
 
+use folklore_api::{ApiError, ApiResult};
+use folklore_events::{
+    BatchReply, Continuation, Event, FoundReceipt, Lookup, Receipt, ReceiptSource, RunToJoin,
+    placement::{move_event, request_key},
+};
+use folklore_run_log::Overtaken;
 use tokio::runtime::Handle;
 
 use super::{Conversations, receipts::event_of};
-use crate::{
-    api::{ApiError, ApiResult},
-    conversations::{
-        batch::{BatchReply, Continuation, Lookup, RunToJoin},
-        event::Event,
-        gateways::GatewayId,
-        placement::{ReceiptSource, move_event, request_key},
-        receipts::{FoundReceipt, Receipt},
-    },
-    learning::run_log::session::parts::Overtaken,
-};
+use crate::gateways::GatewayId;
 
 impl Conversations {
     /// `scope` is an event of the caller. It and the `events` are confined as the caller's token demands.
-    pub(crate) fn handle_batch(
-        &self,
-        scope: &Event,
-        lookup: Option<Lookup>,
-        events: Vec<Event>,
-    ) -> ApiResult<BatchReply> {
+    pub fn handle_batch(&self, scope: &Event, lookup: Option<Lookup>, events: Vec<Event>) -> ApiResult<BatchReply> {
         let mut batch = BatchReply::default();
         match lookup {
             None => {}

@@ -5,20 +5,16 @@ use std::{
     sync::Arc,
 };
 
-use super::Routing;
-use crate::{
-    api::ApiResult,
-    learning::{
-        episodes::trial::ToolCall,
-        ingest::Ingest,
-        live_run,
-        run_log::{RunLog, origin::Origin, session::Session},
-    },
-    stats::{agents::AgentKey, counts_file::short_hash, ended_runs::EndedRun, usage::Row},
-    workspace::project,
-};
+use folklore_api::ApiResult;
+use folklore_events::Origin;
+use folklore_ingest::Ingest;
+use folklore_run_log::{RunLog, Session, ToolCall};
+use folklore_stats::{AgentKey, EndedRun, Row, short_hash};
+use folklore_workspace::project;
 
-pub(crate) struct Counters {
+use super::Routing;
+
+pub struct Counters {
     pub(super) ingest: Ingest,
     pub(super) run_log: Arc<RunLog>,
     pub(super) routing: Arc<Routing>,
@@ -30,11 +26,11 @@ impl Counters {
     }
 
     pub(super) fn row_of(&self, id: &str, session: &Session) -> EndedRun {
-        live_run::row_of(session, id.to_owned(), self.routing.bank_of(&session.origin))
+        folklore_run_log::row_of(session, id.to_owned(), self.routing.bank_of(&session.origin))
     }
 
     /// Indexes the ended conversations whose ids are not `known`.
-    pub(crate) fn backfill_index(&self, known: &HashSet<&str>) -> ApiResult<()> {
+    pub fn backfill_index(&self, known: &HashSet<&str>) -> ApiResult<()> {
         for (id, has_ended) in self.run_log.states()? {
             if has_ended && !known.contains(id.as_str()) {
                 self.run_log.read(&id, |session| self.index_ended(&id, session))?;

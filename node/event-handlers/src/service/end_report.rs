@@ -1,13 +1,11 @@
 //! What the end of a conversation says, and what follows from that alone.
 
+use folklore_api::{FOLLOWS_EXCEPTION, Grade, NO_AUTHOR};
+use folklore_model_jobs::{Models, RunFacts};
 use folklore_protocol::LessonId;
 use folklore_store::run::{Run, RunOutcome};
 
 use super::finished_runs::complete;
-use crate::{
-    api::{FOLLOWS_EXCEPTION, Grade, NO_AUTHOR},
-    learning::job_plan::{Models, RunFacts},
-};
 
 const EXPIRED: &str = "the correction was not kept, because its conversation is deleted: see hooks.keep_seconds";
 
@@ -71,10 +69,11 @@ impl EndReport {
 
 #[cfg(test)]
 mod tests {
+    use folklore_config::InductionOptions;
+    use folklore_model_jobs::InductionPlan;
     use folklore_protocol::Outcome;
 
     use super::*;
-    use crate::{config::induction::InductionOptions, learning::worker::InductionPlan};
 
     fn report(grade: Grade, has_model: bool) -> EndReport {
         let options = InductionOptions { model: Some("writer".into()), ..InductionOptions::default() };

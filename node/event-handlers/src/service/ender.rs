@@ -2,8 +2,19 @@
 
 use std::sync::Arc;
 
+use folklore_api::{ApiResult, Grade, staying_lessons};
+use folklore_banks::archive;
+use folklore_events::ConversationEnded;
+use folklore_ingest::{GradedRun, Ingest, LiveCase};
+use folklore_model_jobs::{JobPlan, ReflectionKind, RunFacts, plan_jobs};
+use folklore_precedents::{self as precedents, Listing};
 use folklore_protocol::{BankId, LessonId, RunDigest};
+use folklore_recall::TrialRun;
+use folklore_run_lifecycle::{FinishedRun, RunEnd, RunTally, end_run};
+use folklore_run_log::{Episodes, LiveRuns, RunLog, given_name};
+use folklore_stats::{BankLesson, RunKey};
 use folklore_store::run::{Run, digest_hex};
+use folklore_writer::{CapturedRun, LessonWriter};
 
 use super::{
     Counters, Learner, Routing,
@@ -12,23 +23,7 @@ use super::{
     learner::{is_read, lesson_ids},
     logged,
 };
-use crate::{
-    api::{ApiResult, Grade, staying_lessons},
-    banks::archive,
-    conversations::{ending::ConversationEnded, retention::Expiry},
-    learning::{
-        ending::{FinishedRun, RunEnd, RunTally, end_run},
-        episodes::Episodes,
-        ingest::{GradedRun, Ingest, LiveCase},
-        job_plan::{JobPlan, ReflectionKind, RunFacts, plan_jobs},
-        live_run::LiveRuns,
-        run_log::{RunLog, names::given_name},
-        writer::{CapturedRun, LessonWriter},
-    },
-    precedents::{self, Listing},
-    recall::results::TrialRun,
-    stats::run_ledger::{BankLesson, RunKey},
-};
+use crate::retention::Expiry;
 
 /// Thousands of runs may share a first prompt, and only a judge stores a conversation that has no outcome yet.
 const RECENT_ATTEMPTS: usize = 32;
@@ -54,7 +49,7 @@ struct Stored {
     listing: Arc<Listing>,
 }
 
-pub(crate) struct Ender {
+pub struct Ender {
     pub(super) ingest: Ingest,
     pub(super) episodes: Episodes,
     pub(super) lesson_writer: LessonWriter,
@@ -244,7 +239,7 @@ impl Ender {
     }
 
     /// Deletes a conversation without learning from it.
-    pub(crate) fn delete_run(&self, id: &str) -> ApiResult<()> {
+    pub fn delete_run(&self, id: &str) -> ApiResult<()> {
         self.run_log.learning(id, || self.lesson_writer.erase_conversation(id).and_then(|()| self.delete(id)))
     }
 

@@ -1,9 +1,11 @@
 //! Removes an erased lesson's text from the files outside the store, whichever site has erased it.
 
+use folklore_api::ApiResult;
+use folklore_events::StandbyFiles;
+use folklore_ingest::WaitingLesson;
 use folklore_protocol::{BankId, Disclosure, LessonId};
 
 use super::Conversations;
-use crate::{api::ApiResult, conversations::standby_files::StandbyFiles, learning::ingest::WaitingLesson};
 
 impl Conversations {
     /// Deletes the standby briefings in this home that have a removed lesson. A stopped gateway cannot do so itself.
@@ -29,7 +31,7 @@ impl Conversations {
 
     /// Erases the lessons' texts in receipts and standby briefings, and their rewrites that wait in `review`. The work
     /// follows from the store, so none is lost in a crash.
-    pub(crate) fn erase_copies(&self) -> ApiResult<()> {
+    pub fn erase_copies(&self) -> ApiResult<()> {
         self.receipts.sweep_receipts()?;
         self.erase_standby_briefings()?;
         let is_erased = |bank: &BankId, id: &LessonId| {

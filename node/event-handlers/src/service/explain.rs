@@ -8,31 +8,23 @@ use std::{
     sync::Arc,
 };
 
-use folklore_fixes::{Analysis, Cause, Dismissal, ToolKind};
+use folklore_api::{
+    ApiResult, ConversationReport, ErrorReport, GivenLesson, GivenState, LessonInBank, LessonName, OutOfScopeLesson,
+    Reason, RequestReport, RunSummary, SetAsideLesson, SetAsideReason, TimeMs, WhyRequest,
+};
+use folklore_banks::is_within;
+use folklore_events::Origin;
+use folklore_fixes::{Analysis, Cause, Dismissal, ToolKind, step::PROMPT_ACTION};
+use folklore_ingest::{Ingest, Relation, SourceId, Teacher};
 use folklore_protocol::{BankId, LessonId, Verdict};
+use folklore_recall::{Audience, Selector, TextOrigin, redacted};
+use folklore_run_log::{
+    AgentContext, Episode, EpisodeState, Episodes, OfferedLesson, RunLog, Session, Trial, Watch, listed_name,
+};
 use folklore_store::run::{Step, one_line, shorten};
+use folklore_workspace::project;
 
 use super::{Listing, Routing, read_lesson};
-use crate::{
-    api::{
-        ApiResult, ConversationReport, ErrorReport, GivenLesson, GivenState, LessonInBank, LessonName,
-        OutOfScopeLesson, Reason, RequestReport, RunSummary, SetAsideLesson, SetAsideReason, TimeMs, WhyRequest,
-    },
-    banks::shards::is_within,
-    learning::{
-        episodes::{Episode, EpisodeState, Episodes, Watch, trial::Trial},
-        ingest::{Ingest, Relation, SourceId},
-        run_log::{
-            RunLog,
-            names::listed_name,
-            origin::Origin,
-            session::{AgentContext, OfferedLesson, PROMPT_ACTION, Session},
-        },
-        teaching::Teacher,
-    },
-    recall::{Audience, Selector, TextOrigin, redacted},
-    workspace::project,
-};
 
 const MAX_TEXT_BYTES: usize = 160;
 const MAX_SET_ASIDE: usize = 20;
@@ -48,7 +40,7 @@ struct Occurrence<'a> {
     report: ErrorReport,
 }
 
-pub(crate) struct Explainer {
+pub struct Explainer {
     pub(super) ingest: Ingest,
     pub(super) episodes: Episodes,
     pub(super) teacher: Teacher,
@@ -59,7 +51,7 @@ pub(crate) struct Explainer {
 
 impl Explainer {
     /// Explains the conversation with the id `named`, or else the latest that matches. `only` restricts them to one bank.
-    pub(crate) fn why(
+    pub fn why(
         &self,
         request: &WhyRequest,
         named: Option<&str>,
@@ -269,7 +261,7 @@ impl Explainer {
         report
     }
 
-    pub(crate) fn lesson_name(&self, id: &LessonId) -> LessonName {
+    pub fn lesson_name(&self, id: &LessonId) -> LessonName {
         let title = read_lesson(&self.ingest, id).map(|lesson| one_line(&redacted(&lesson).title));
         LessonName { id: id.to_string(), title: title.unwrap_or_default() }
     }

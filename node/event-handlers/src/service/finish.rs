@@ -1,22 +1,17 @@
 //! Takes the request that ends a conversation, or hands the conversation over to a recorded run.
 
+use folklore_api::{ApiError, ApiResult};
+use folklore_events::{ConversationEnd, ConversationEnded, DropCause, EventKind, GRADE_WITHOUT_RUN};
+use folklore_model_jobs::Models;
 use folklore_protocol::{BankId, LessonId};
+use folklore_run_log::given_name;
 use folklore_store::run::{Run, Step};
 
 use super::{Conversations, end_report::EndReport, finished_runs::dialogue, logged};
-use crate::{
-    api::{ApiError, ApiResult},
-    conversations::{
-        ending::{ConversationEnd, ConversationEnded, GRADE_WITHOUT_RUN},
-        event::EventKind,
-        losses::DropCause,
-        retention::Expiry,
-    },
-    learning::{job_plan::Models, run_log::names::given_name},
-};
+use crate::retention::Expiry;
 
 /// What a recorded run needs to continue a conversation.
-pub(crate) struct ConversationHandover {
+pub struct ConversationHandover {
     pub bank: BankId,
     /// The name that its agent gave it.
     pub name: Option<String>,
@@ -34,7 +29,7 @@ impl Conversations {
     ///
     /// Without a judge, a labelled run goes to the configured model, or else to the extractor. Its fixes were learned and
     /// counted while it ran.
-    pub(crate) fn finish(&self, mut ending: ConversationEnd, models: Models) -> ApiResult<ConversationEnded> {
+    pub fn finish(&self, mut ending: ConversationEnd, models: Models) -> ApiResult<ConversationEnded> {
         // A bare outcome comes from the header of a model call, whose sender never sees this reply.
         let is_sender_waiting = ending.grade.is_some() || ending.correction.is_some();
         let grade = ending.take_grade()?;
@@ -80,7 +75,7 @@ impl Conversations {
     }
 
     /// `None` if the conversation is not stored. Creates the local bank if the continuation is its first use.
-    pub(crate) fn handover(&self, id: &str) -> ApiResult<Option<ConversationHandover>> {
+    pub fn handover(&self, id: &str) -> ApiResult<Option<ConversationHandover>> {
         let found = self.run_log.read(id, |session| -> ApiResult<ConversationHandover> {
             let mut run = Run { task: session.task.clone(), ..dialogue(&self.run_log, session)? };
             if session.origin.unattended {
@@ -103,7 +98,7 @@ impl Conversations {
     }
 
     /// Ends a conversation as its idle timeout would. After an error, that timeout tries again.
-    pub(crate) fn end_handed_over(&self, id: &str) {
+    pub fn end_handed_over(&self, id: &str) {
         logged("end a resumed conversation", self.run_log.learning(id, || self.ender.expire(id, Expiry::End)));
     }
 }

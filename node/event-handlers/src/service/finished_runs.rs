@@ -1,31 +1,28 @@
 //! A conversation in the form of a finished run, and the stored runs that stand for it.
 
+use folklore_api::ApiResult;
+use folklore_banks::archive;
+use folklore_events::Origin;
 use folklore_formats::page;
+use folklore_ingest::unattended;
+use folklore_privacy::{Redactions, readers::PRIVATE_TAG};
 use folklore_protocol::{BankId, Outcome, RunDigest};
+use folklore_run_log::{RunLog, Session};
 use folklore_store::{
     run::{MAX_STEP_TEXT_BYTES, Run, RunStatus, Step},
     storage::bank::Store,
 };
 
 use super::{Conversations, learner::without_user};
-use crate::{
-    api::ApiResult,
-    banks::archive,
-    learning::{
-        ingest::unattended,
-        run_log::{RunLog, origin::Origin, session::Session},
-    },
-    privacy::{readers::PRIVATE_TAG, sanitize::Redactions},
-};
 
 impl Conversations {
     /// A conversation as its end would give it now, with where it takes place. `None` if it is not stored.
-    pub(crate) fn as_run(&self, id: &str) -> ApiResult<Option<(Origin, Run)>> {
+    pub fn as_run(&self, id: &str) -> ApiResult<Option<(Origin, Run)>> {
         self.run_log.read(id, |session| (session.origin.clone(), to_run(id, session)))
     }
 
     /// The finished runs that stand for a conversation, which `run` has as [`Self::as_run`] gives it.
-    pub(crate) fn stored_runs(&self, bank: &BankId, mut run: Run) -> Vec<(RunDigest, Run)> {
+    pub fn stored_runs(&self, bank: &BankId, mut run: Run) -> Vec<(RunDigest, Run)> {
         complete(&mut run, None);
         stored_versions(self.ingest.store(), bank, &run, usize::MAX)
     }

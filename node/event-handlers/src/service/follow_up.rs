@@ -10,21 +10,17 @@ use std::{
     time::Duration,
 };
 
+use folklore_api::ApiResult;
+use folklore_config::private_files as files;
+use folklore_ingest::Teacher;
+use folklore_pacing::timing;
 use folklore_protocol::LessonId;
+use folklore_run_log::{DeferredWrites, Episodes, RunLog};
 use tokio::sync::{Mutex, mpsc};
 use tokio_util::sync::CancellationToken;
 
 use super::{Ender, Learner, blocking, delayed_syncs::DelayedSyncs, learner::Learning, logged};
-use crate::{
-    api::ApiResult,
-    conversations::{files, retention::Expiry},
-    learning::{
-        episodes::{DeferredWrites, Episodes},
-        run_log::RunLog,
-        teaching::Teacher,
-    },
-    timing,
-};
+use crate::retention::Expiry;
 
 /// Beyond this many follow-ups, an urgent event waits for its own.
 pub(super) const MAX_BACKLOG: usize = 16_384;

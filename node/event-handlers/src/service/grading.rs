@@ -1,24 +1,18 @@
 //! Finds the conversation or the trace that a name stands for, and prepares it for a grade.
 
+use folklore_api::{ApiError, ApiResult};
+use folklore_banks::RunQuery;
+use folklore_events::{NameHash, Origin, RunTag};
+use folklore_privacy::RunKind;
 use folklore_protocol::{BankId, Outcome};
+use folklore_run_log::{LogEntry, Verdicts, given_name, is_clients_name, listed_name, shown_id};
+use folklore_scope::Environment;
 
 use super::{Conversations, logged};
-use crate::{
-    api::{ApiError, ApiResult},
-    banks::grade_questions::RunQuery,
-    conversations::{gateways::RunTag, run_names::NameHash, traces::WaitingTrace},
-    environment::Environment,
-    learning::run_log::{
-        names::{given_name, is_clients_name, listed_name, shown_id},
-        origin::Origin,
-        session::LogEntry,
-        verdicts::Verdicts,
-    },
-    privacy::run_policy::RunKind,
-};
+use crate::traces::WaitingTrace;
 
 /// A conversation, or a trace that has not become one.
-pub(crate) struct NamedConversation {
+pub struct NamedConversation {
     pub bank: BankId,
     pub began_ms: u64,
     origin: Origin,
@@ -52,7 +46,7 @@ impl NamedConversation {
 }
 
 /// What this node has of a gateway's named run.
-pub(crate) struct RunPart {
+pub struct RunPart {
     pub bank: BankId,
     pub began_ms: u64,
     pub touched_ms: u64,
@@ -66,7 +60,7 @@ pub(crate) struct RunPart {
 }
 
 /// A conversation before its grade.
-pub(crate) struct Gradable {
+pub struct Gradable {
     pub origin: Origin,
     pub name: String,
     pub steps: u32,
@@ -78,7 +72,7 @@ pub(crate) struct Gradable {
 
 impl Conversations {
     /// An exporter may send evaluations for other purposes, so they cause no model call without the owner's consent.
-    pub(crate) fn check_takes_evaluations(&self) -> ApiResult<()> {
+    pub fn check_takes_evaluations(&self) -> ApiResult<()> {
         if self.settings.evaluations == Some(true) || self.lesson_writer.models().author().is_none() {
             return Ok(());
         }
@@ -89,7 +83,7 @@ impl Conversations {
     }
 
     /// The latest conversation that matches `query`, among those whose origin and bank are visible.
-    pub(crate) fn find_named(
+    pub fn find_named(
         &self,
         query: &RunQuery,
         is_visible: impl Fn(&Origin, &BankId) -> bool,
@@ -98,7 +92,7 @@ impl Conversations {
     }
 
     /// Like [`Self::find_named`], followed by the earlier conversations. One may occur twice.
-    pub(crate) fn all_named(
+    pub fn all_named(
         &self,
         query: &RunQuery,
         is_visible: impl Fn(&Origin, &BankId) -> bool,
@@ -126,7 +120,7 @@ impl Conversations {
     }
 
     /// `None` unless it is a gateway's named run.
-    pub(crate) fn part_of(&self, found: &NamedConversation) -> ApiResult<Option<RunPart>> {
+    pub fn part_of(&self, found: &NamedConversation) -> ApiResult<Option<RunPart>> {
         if found.gateway_tag().is_none() {
             return Ok(None);
         }
@@ -145,12 +139,12 @@ impl Conversations {
     }
 
     /// The time of its latest step.
-    pub(crate) fn touched_ms(&self, found: &NamedConversation) -> ApiResult<u64> {
+    pub fn touched_ms(&self, found: &NamedConversation) -> ApiResult<u64> {
         Ok(self.run_log.read(&found.id(), |session| session.touched_ms)?.unwrap_or(found.began_ms))
     }
 
     /// Records the spans that still wait, and the `verdicts`. The end of the conversation makes them durable.
-    pub(crate) fn prepare_for_grade(&self, found: NamedConversation, verdicts: Verdicts) -> ApiResult<Gradable> {
+    pub fn prepare_for_grade(&self, found: NamedConversation, verdicts: Verdicts) -> ApiResult<Gradable> {
         let origin = match found.unrecorded {
             Some(waiting) => self.telemetry.record_spans(waiting, false)?,
             None => found.origin,

@@ -3,37 +3,23 @@
 use folklore_fixes::tags::Tags;
 use std::sync::Arc;
 
+use folklore_api::{TimeMs, short_id};
+use folklore_config::HookSettings;
+use folklore_events::{CheckoutBelow, Event, EventKind, EventReply, Origin, Standby};
+use folklore_ingest::{Ingest, Teacher};
+use folklore_privacy::{INVITATION_START, RETRACTION_START, RunKind};
 use folklore_protocol::{BankId, Lesson};
+use folklore_recall::{Audience, Candidate, ExampleRequest, FixedPart, TrialRun, compact, needs, triggers};
+use folklore_run_lifecycle::{
+    AdviceSearch, Advisor, BriefingAdvice, CHARS_PER_TOKEN, FinishedCall, Occasion, own_calls,
+};
+use folklore_run_log::{LiveRuns, LogEntry, OfferedLesson, RunSetup, Session, ToolCall, Trial};
+use folklore_scope::package_of;
+use folklore_sharing::Mailboxes;
 use folklore_store::{example::Situation, sameness::identity};
+use folklore_workspace::{project::shared_tags, source_paths};
 
 use super::{Routing, invitation, notice, preview::Preview, read_lesson};
-use crate::{
-    advisor::{AdviceSearch, Advisor, BriefingAdvice, CHARS_PER_TOKEN, FinishedCall, Occasion, own_calls},
-    api::{TimeMs, short_id},
-    config::settings::HookSettings,
-    conversations::event::{CheckoutBelow, Event, EventKind, EventReply, Standby},
-    learning::{
-        episodes::trial::{ToolCall, Trial},
-        ingest::Ingest,
-        live_run::{LiveRuns, RunSetup},
-        run_log::{
-            origin::Origin,
-            session::{LogEntry, OfferedLesson, Session},
-        },
-        teaching::Teacher,
-    },
-    packages::package_of,
-    privacy::{
-        run_policy::RunKind,
-        sanitize::{INVITATION_START, RETRACTION_START},
-    },
-    recall::{
-        Audience, Candidate, compact, examples::ExampleRequest, fixed_part::FixedPart, needs, results::TrialRun,
-        triggers,
-    },
-    sharing::mailbox::Mailboxes,
-    workspace::{dependencies::source_paths, project::shared_tags},
-};
 
 /// Coding agents cut a hook's text at 10,000 characters, and the reply has other blocks too.
 const HOOK_HOST_BUDGET: usize = 6_500;

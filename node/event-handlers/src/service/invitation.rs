@@ -1,10 +1,8 @@
 //! Invites the agent to record what it finds out, and to say which lessons mattered. Code can tell neither.
 
-use crate::{
-    conversations::event::{Event, EventKind},
-    learning::run_log::session::{LogEntry, OfferedLesson, Session},
-    recall::Library,
-};
+use folklore_events::{Event, EventKind};
+use folklore_recall::Library;
+use folklore_run_log::{LogEntry, OfferedLesson, Session};
 
 /// The steps after the invitation at which the first reminder comes. Each later one waits twice as long.
 const REMINDER_STEPS: u32 = 30;
@@ -65,8 +63,9 @@ pub(super) fn due(session: &Session, event: &Event, entries: &[LogEntry]) -> Opt
 
 #[cfg(test)]
 mod tests {
+    use folklore_events::Origin;
+
     use super::*;
-    use crate::learning::run_log::origin::Origin;
 
     fn event(kind: EventKind) -> Event {
         Event::new("event".into(), Origin::default(), kind)

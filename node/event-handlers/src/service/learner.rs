@@ -4,31 +4,20 @@
 
 use std::{sync::Arc, time::Duration};
 
+use folklore_api::ApiResult;
+use folklore_events::Origin;
+use folklore_ingest::{Ingest, Teacher, unattended};
+use folklore_model_jobs::{JobPlan, ReflectionKind, RunFacts, plan_jobs};
+use folklore_privacy::RunPolicy;
 use folklore_protocol::{LessonId, Outcome};
+use folklore_run_lifecycle::own_calls;
+use folklore_run_log::{CaseSource, Episodes, LiveRuns, LogEntry, RunFile, RunLog, Session, StepsLocation};
+use folklore_sharing::Mailboxes;
+use folklore_stats::BankLesson;
 use folklore_store::run::Run;
+use folklore_writer::{CapturedRun, ConversationCases, JobInput, LessonWriter};
 
 use super::{Routing, logged};
-use crate::{
-    advisor::own_calls,
-    api::ApiResult,
-    learning::{
-        episodes::Episodes,
-        ingest::{Ingest, unattended},
-        job_plan::{JobPlan, ReflectionKind, RunFacts, plan_jobs},
-        live_run::LiveRuns,
-        run_log::{
-            RunFile, RunLog,
-            case::StepsLocation,
-            origin::Origin,
-            session::{LogEntry, Session},
-        },
-        teaching::Teacher,
-        writer::{CapturedRun, CaseSource, ConversationCases, JobInput, LessonWriter},
-    },
-    privacy::run_policy::RunPolicy,
-    sharing::mailbox::Mailboxes,
-    stats::run_ledger::BankLesson,
-};
 
 /// A conversation is queued whenever it has grown by this many steps, which is half of what its session keeps.
 pub(super) const PART_STEPS: u32 = 128;
@@ -50,7 +39,7 @@ pub(super) enum Learning {
     End,
 }
 
-pub(crate) struct Learner {
+pub struct Learner {
     pub(super) ingest: Ingest,
     pub(super) episodes: Episodes,
     pub(super) teacher: Teacher,

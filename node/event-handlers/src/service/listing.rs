@@ -2,33 +2,24 @@
 
 use std::{collections::HashMap, sync::Arc};
 
+use folklore_api::{ApiResult, RunSummary, TimeMs};
+use folklore_banks::{is_within, local_bank};
+use folklore_events::{Origin, run_name};
+use folklore_ingest::Ingest;
+use folklore_precedents::Precedent;
+use folklore_privacy::RunKind;
 use folklore_protocol::{BankId, LessonId, Outcome};
+use folklore_recall::Library;
+use folklore_run_log::{RunFile, RunLog, Session, is_conversation, listed_name, shown_id};
+use folklore_stats::{CostMeter, RunFigures};
 use folklore_store::{
     run::{Run, one_line},
     run_log::FileInfo,
 };
+use folklore_workspace::project;
 use parking_lot::Mutex;
 
 use super::{Recorder, Routing, logged};
-use crate::{
-    api::{ApiResult, RunSummary, TimeMs},
-    banks::{engine::local_bank, shards::is_within},
-    conversations::run_names::run_name,
-    learning::{
-        ingest::Ingest,
-        run_log::{
-            RunFile, RunLog, is_conversation,
-            names::{listed_name, shown_id},
-            origin::Origin,
-            session::Session,
-        },
-    },
-    precedents::Precedent,
-    privacy::run_policy::RunKind,
-    recall::Library,
-    stats::cost::{CostMeter, RunFigures},
-    workspace::project,
-};
 
 /// A late grade makes a conversation's file younger than its last step, so the latest is sought among this many.
 const RECENT_RUNS: usize = 16;
@@ -39,7 +30,7 @@ const ID_DIGITS: usize = 32;
 pub(super) type SummaryCache = HashMap<String, (u64, Origin, RunSummary, RunFigures)>;
 
 /// A conversation as a person reads it.
-pub(crate) struct ShownConversation {
+pub struct ShownConversation {
     /// Its recent steps, each with what the assistant said before it, and the lessons of all its agents.
     pub run: Run,
     pub answer: Option<String>,
@@ -51,13 +42,13 @@ pub(crate) struct ShownConversation {
 }
 
 /// The conversation that a lesson about a project most likely comes from.
-pub(crate) struct LatestConversation {
+pub struct LatestConversation {
     /// The name or id of the bank that gets its lessons.
     pub bank: String,
     pub run: Run,
 }
 
-pub(crate) struct Listing {
+pub struct Listing {
     pub(super) summaries: Mutex<SummaryCache>,
     pub(super) ingest: Ingest,
     pub(super) run_log: Arc<RunLog>,
@@ -67,7 +58,7 @@ pub(crate) struct Listing {
 
 impl Listing {
     /// The latest conversation of a user in one of `projects`. `only` restricts them to one bank.
-    pub(crate) fn latest_in_project(
+    pub fn latest_in_project(
         &self,
         projects: &[String],
         only: Option<BankId>,
@@ -91,12 +82,12 @@ impl Listing {
     }
 
     /// Lists the open hook runs, and with `all` the ended ones too. `only` restricts them to one bank.
-    pub(crate) fn runs(&self, all: bool, only: Option<BankId>) -> ApiResult<Vec<RunSummary>> {
+    pub fn runs(&self, all: bool, only: Option<BankId>) -> ApiResult<Vec<RunSummary>> {
         Ok(self.list(only, |_, has_ended| all || !has_ended)?.into_iter().map(|(_, run)| run).collect())
     }
 
     /// The gateway's latest conversation.
-    pub(crate) fn latest_of_gateway(&self, only: Option<BankId>) -> ApiResult<Option<RunSummary>> {
+    pub fn latest_of_gateway(&self, only: Option<BankId>) -> ApiResult<Option<RunSummary>> {
         self.latest(only, |_, origin| origin.kind() == RunKind::Gateway)
     }
 
@@ -131,23 +122,23 @@ impl Listing {
     }
 
     /// All stored conversations, with where they took place.
-    pub(crate) fn all(&self, only: Option<BankId>) -> ApiResult<Vec<(Origin, RunSummary)>> {
+    pub fn all(&self, only: Option<BankId>) -> ApiResult<Vec<(Origin, RunSummary)>> {
         self.list(only, |_, _| true)
     }
 
     /// By id, whether each stored conversation has ended.
-    pub(crate) fn states(&self) -> ApiResult<HashMap<String, bool>> {
+    pub fn states(&self) -> ApiResult<HashMap<String, bool>> {
         logged("replay queued events", self.recorder.replay(None));
         Ok(self.run_log.states()?.into_iter().collect())
     }
 
     /// The unparsed file of a conversation that [`Self::states`] lists as ended.
-    pub(crate) fn unparsed(&self, id: &str) -> ApiResult<String> {
+    pub fn unparsed(&self, id: &str) -> ApiResult<String> {
         Ok(self.run_log.text(id)?)
     }
 
     /// A conversation with its recent steps. Only a well-formed id reaches the file system.
-    pub(crate) fn get(&self, id: &str, only: Option<BankId>) -> ApiResult<Option<(RunSummary, ShownConversation)>> {
+    pub fn get(&self, id: &str, only: Option<BankId>) -> ApiResult<Option<(RunSummary, ShownConversation)>> {
         if id.len() != ID_DIGITS || !id.bytes().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f')) {
             return Ok(None);
         }
@@ -161,7 +152,7 @@ impl Listing {
     }
 
     /// `is_wanted` gets a conversation's id, and whether it has ended.
-    pub(crate) fn list(
+    pub fn list(
         &self,
         only: Option<BankId>,
         is_wanted: impl Fn(&str, bool) -> bool,
@@ -169,7 +160,7 @@ impl Listing {
         Ok(self.list_with_figures(only, is_wanted)?.into_iter().map(|(origin, run, _)| (origin, run)).collect())
     }
 
-    pub(crate) fn list_with_figures(
+    pub fn list_with_figures(
         &self,
         only: Option<BankId>,
         is_wanted: impl Fn(&str, bool) -> bool,
@@ -219,7 +210,7 @@ impl Listing {
         })
     }
 
-    pub(crate) fn ended_runs(&self) -> ApiResult<Vec<FileInfo>> {
+    pub fn ended_runs(&self) -> ApiResult<Vec<FileInfo>> {
         Ok(self.run_log.files()?.into_iter().filter(|file| file.ended).collect())
     }
 }
@@ -246,12 +237,12 @@ fn shown(session: &Session, withheld: Vec<LessonId>) -> ShownConversation {
 }
 
 /// The name in a conversation's `Folklore-Run` header.
-pub(crate) fn gateway_run_name(conversation: &RunSummary) -> Option<&str> {
+pub fn gateway_run_name(conversation: &RunSummary) -> Option<&str> {
     run_name(&conversation.task_key).filter(|_| RunKind::of_agent(&conversation.agent) == RunKind::Gateway)
 }
 
 /// What `why`, `runs` and `end` call a gateway's conversation that has no `Folklore-Run` header.
-pub(crate) fn unnamed_run_id(conversation: &RunSummary) -> Option<&str> {
+pub fn unnamed_run_id(conversation: &RunSummary) -> Option<&str> {
     // A recorded run has a lease, and a copy of one its node.
     let is_conversation = conversation.lease == 0 && conversation.copy_of.is_none();
     let is_gateways = is_conversation && RunKind::of_agent(&conversation.agent) == RunKind::Gateway;

@@ -5,28 +5,17 @@ use std::sync::{
     atomic::{AtomicBool, Ordering},
 };
 
+use folklore_api::{ApiResult, short_id};
+use folklore_events::{Event, EventKind, Origin};
+use folklore_ingest::{Ingest, Teacher};
 use folklore_protocol::LessonId;
+use folklore_run_log::{LogEntry, RunFile, Session};
+use folklore_scope::personal;
+use folklore_sharing::Mailboxes;
 use folklore_store::storage::bank::BankInfo;
 
 use super::{Routing, is_awaited, logged, notice, read_lesson};
-use crate::{
-    api::{ApiResult, short_id},
-    conversations::{
-        event::{Event, EventKind},
-        outages::Outages,
-    },
-    learning::{
-        ingest::Ingest,
-        run_log::{
-            RunFile,
-            origin::Origin,
-            session::{LogEntry, Session},
-        },
-        teaching::Teacher,
-    },
-    privacy::personal,
-    sharing::mailbox::Mailboxes,
-};
+use crate::outages::Outages;
 
 /// The store's setting that exists once the user has been told about shared rules.
 const TOLD: &str = "shared-rules-notice";

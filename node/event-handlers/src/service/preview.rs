@@ -1,25 +1,19 @@
 //! Asks for what a conversation would begin with, by the code that answers its first prompt. Nothing is recorded.
 
+use folklore_api::ApiResult;
+use folklore_events::{Event, EventKind, Origin, PromptParts};
+use folklore_privacy::{GATEWAY_AGENT, PromptAndTools, RunKind, resolve_references};
 use folklore_protocol::LessonId;
+use folklore_recall::{AgentSetup, Audience, kind_of_work::added_tags};
+use folklore_run_lifecycle::Advisor;
+use folklore_run_log::Session;
+use folklore_scope::ToolFingerprints;
 
 use super::Conversations;
-use crate::{
-    advisor::Advisor,
-    api::ApiResult,
-    conversations::event::{Event, EventKind},
-    learning::run_log::{origin::Origin, session::Session},
-    privacy::{
-        run_policy::RunKind,
-        sanitize::{GATEWAY_AGENT, PromptAndTools, resolve_references},
-    },
-    prompts::PromptParts,
-    recall::{Audience, agent_setups::AgentSetup, kind_of_work::added_tags},
-    scope::ToolFingerprints,
-};
 
 /// A conversation that has not begun.
 #[derive(Clone, Default)]
-pub(crate) struct NextConversation {
+pub struct NextConversation {
     pub origin: Origin,
     /// The id of an earlier conversation, whose missing files, packages and loaded notes it has too.
     pub previous: Option<String>,
@@ -32,7 +26,7 @@ pub(crate) struct NextConversation {
 }
 
 /// The reply to a first prompt, without the invitation to teach.
-pub(crate) struct Preview {
+pub struct Preview {
     pub text: String,
     /// The start of `text` that a gateway puts before the task.
     pub before_task: String,
@@ -59,7 +53,7 @@ impl NextConversation {
 
 impl Conversations {
     /// What a conversation gets for this task, unless it is in the control group or a trial withholds a lesson.
-    pub(crate) fn preview(&self, next: &NextConversation, task: &str) -> ApiResult<Preview> {
+    pub fn preview(&self, next: &NextConversation, task: &str) -> ApiResult<Preview> {
         let (session, event) = self.first_prompt(next, task)?;
         let mut preview = self.injector.preview(&session, &event, self.preview_audience(next, &session, &event));
         if event.origin.kind() == RunKind::Gateway {
@@ -72,7 +66,7 @@ impl Conversations {
     }
 
     /// Runs `work` with the advisor of a conversation's first prompt.
-    pub(crate) fn with_advisor<T>(
+    pub fn with_advisor<T>(
         &self,
         next: &NextConversation,
         work: impl FnOnce(Advisor<'_>) -> ApiResult<T>,

@@ -2,38 +2,28 @@
 
 use std::sync::Arc;
 
+use folklore_api::{ApiError, ApiResult};
+use folklore_events::{
+    Event, EventKind, EventReply, MAX_CALL_BYTES, MAX_CALLS, MAX_KEYS, ModelReply, Origin, Receipt, ReceiptSearch,
+    ReportedTurn, redacted_action, text_id,
+};
+use folklore_ingest::Ingest;
+use folklore_privacy::{GATEWAY_AGENT, RunKind};
+use folklore_run_log::{LogEntry, Overtaken, RunLog};
 use folklore_store::{
     redact::{Classes, redact},
     run::{MAX_LINE_BYTES, elide},
 };
+use folklore_writer::LessonWriter;
 
 use super::{Counters, Recorder, Routing, logged, read_lesson, record::append};
-use crate::{
-    api::{ApiError, ApiResult},
-    conversations::{
-        event::{Event, EventKind, EventReply, redacted_action},
-        receipts::{
-            MAX_CALL_BYTES, MAX_CALLS, MAX_KEYS, ModelReply, Quotation, Receipt, ReceiptLog, ReceiptSearch,
-            ReportedTurn, text_id,
-        },
-    },
-    learning::{
-        ingest::Ingest,
-        run_log::{
-            RunLog,
-            origin::Origin,
-            session::{LogEntry, parts::Overtaken},
-        },
-        writer::LessonWriter,
-    },
-    privacy::{run_policy::RunKind, sanitize::GATEWAY_AGENT},
-};
+use crate::receipt_log::{Quotation, ReceiptLog};
 
 /// After this pause, a run that has ended without an outcome takes no further conversation of its name. A gateway that
 /// restarts ends its runs sooner, and they go on.
 const MAX_PAUSE_MS: u64 = 30 * 60 * 1_000;
 
-pub(crate) struct Receipts {
+pub struct Receipts {
     pub(super) log: ReceiptLog,
     pub(super) ingest: Ingest,
     pub(super) lesson_writer: LessonWriter,
@@ -45,7 +35,7 @@ pub(crate) struct Receipts {
 
 impl Receipts {
     /// `scope` is an event of the caller, confined as its token demands.
-    pub(crate) fn save_receipt(&self, scope: &Event, keys: &[u64], mut receipt: Receipt) -> ApiResult<()> {
+    pub fn save_receipt(&self, scope: &Event, keys: &[u64], mut receipt: Receipt) -> ApiResult<()> {
         let sent = receipt.sent_bytes.take().map(|bytes| (event_of(scope, &receipt).origin, bytes));
         if let Some(reply) = receipt.reply.take() {
             let is_missing = reply == ModelReply::Missing;
@@ -85,14 +75,14 @@ impl Receipts {
         Ok(())
     }
 
-    pub(crate) fn find_receipt(&self, scope: &Event, keys: &[u64]) -> ApiResult<ReceiptSearch> {
+    pub fn find_receipt(&self, scope: &Event, keys: &[u64]) -> ApiResult<ReceiptSearch> {
         let found = self.log.find(&self.scoped(scope, keys)?)?;
         Ok(ReceiptSearch { found, has_author: Some(self.lesson_writer.plan().is_some()) })
     }
 
     /// Finds the open run of the first key, or else begins one with `first`. Atomic, because the conversations of one
     /// run may reach several gateways at once.
-    pub(crate) fn join_run(&self, scope: &Event, keys: &[u64], first: Receipt) -> ApiResult<ReceiptSearch> {
+    pub fn join_run(&self, scope: &Event, keys: &[u64], first: Receipt) -> ApiResult<ReceiptSearch> {
         let _joining = self.log.joining.lock();
         let search = self.find_receipt(scope, keys.get(..1).unwrap_or_default())?;
         if let Some(found) = &search.found
@@ -210,12 +200,12 @@ impl Receipts {
     }
 
     /// Erases the receipts of `sessions`, each with its branch, and the texts that only they were given.
-    pub(crate) fn erase_sessions(&self, sessions: &[(&str, Option<&str>)], tasks: &[&str]) -> ApiResult<()> {
+    pub fn erase_sessions(&self, sessions: &[(&str, Option<&str>)], tasks: &[&str]) -> ApiResult<()> {
         Ok(self.log.erase_sessions(sessions, tasks)?)
     }
 
     /// Erases the texts that match, and the receipts whose session or calls do.
-    pub(crate) fn erase_matching(&self, matches: impl Fn(&str) -> bool) -> ApiResult<()> {
+    pub fn erase_matching(&self, matches: impl Fn(&str) -> bool) -> ApiResult<()> {
         Ok(self.log.erase_matching(matches)?)
     }
 

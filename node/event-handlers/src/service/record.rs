@@ -2,9 +2,20 @@
 
 use std::sync::Arc;
 
-use folklore_fixes::{Progress, corrections};
+use folklore_api::{ApiResult, Reason, script_id_in};
+use folklore_config::HookSettings;
+use folklore_events::{Event, EventKind, Losses, Origin, Spool, Spooled};
+use folklore_fixes::{Progress, corrections, step::PROMPT_ACTION};
+use folklore_ingest::{Ingest, Teacher};
 use folklore_protocol::Outcome;
+use folklore_recall::{Audience, kind_of_work::added_tags};
+use folklore_run_log::{
+    DeferredWrites, Episodes, LiveRuns, LogEntry, OfferedLesson, RunFile, RunLog, Session, StepContext, StepFacts,
+    ToolCall, Watch, episodes::MAX_REQUESTS,
+};
+use folklore_stats::counted_causes;
 use folklore_store::{example::Hidden, run::Step};
+use folklore_writer::LessonWriter;
 
 use super::{
     Backlog, Counters, Routing,
@@ -13,31 +24,8 @@ use super::{
     logged, read_lesson, tool_call,
     unrecorded::UnrecordedSessions,
 };
-use crate::{
-    api::{ApiResult, Reason, script_id_in},
-    config::settings::HookSettings,
-    conversations::{
-        event::{Event, EventKind},
-        losses::Losses,
-        spool::{Spool, Spooled},
-    },
-    learning::{
-        episodes::{DeferredWrites, Episodes, MAX_REQUESTS, StepContext, Watch, trial::ToolCall},
-        ingest::Ingest,
-        live_run::{LiveRuns, StepFacts},
-        run_log::{
-            RunFile, RunLog,
-            origin::Origin,
-            session::{LogEntry, OfferedLesson, PROMPT_ACTION, Session},
-        },
-        teaching::Teacher,
-        writer::LessonWriter,
-    },
-    recall::{Audience, kind_of_work::added_tags},
-    stats::errors::counted_causes,
-};
 
-pub(crate) struct Recorder {
+pub struct Recorder {
     pub(super) spool: Spool,
     pub(super) losses: Losses,
     pub(super) unrecorded: UnrecordedSessions,
@@ -383,7 +371,7 @@ impl Recorder {
     }
 
     /// Records all spooled events, and waits for neither their syncs nor the learning from them.
-    pub(crate) fn replay_unsynced(&self) -> ApiResult<()> {
+    pub fn replay_unsynced(&self) -> ApiResult<()> {
         self.replay_events(None, true)
     }
 

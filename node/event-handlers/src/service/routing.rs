@@ -2,31 +2,26 @@
 
 use std::sync::Arc;
 
+use folklore_api::{ApiError, ApiResult, LOCAL_BANK, OtherBanks};
+use folklore_banks::local_bank;
+use folklore_events::{Event, EventKind, Origin};
+use folklore_ingest::Ingest;
+use folklore_privacy::altered;
 use folklore_protocol::BankId;
+use folklore_recall::Audience;
+use folklore_run_log::Session;
+use folklore_sharing::{MailboxLink, Mailboxes};
+use folklore_stats::RunKey;
 use folklore_store::storage::bank::BankInfo;
-
-use crate::{
-    api::{ApiError, ApiResult, LOCAL_BANK, OtherBanks},
-    banks::engine::local_bank,
-    conversations::event::{Event, EventKind},
-    learning::{
-        ingest::Ingest,
-        run_log::{origin::Origin, session::Session},
-    },
-    privacy::sanitize::altered,
-    recall::Audience,
-    sharing::mailbox::{MailboxLink, Mailboxes},
-    stats::run_ledger::RunKey,
-    workspace::project,
-};
+use folklore_workspace::{ProjectHistory, project};
 
 /// As much of a bank's id as `install` puts into a hook's command.
 const BANK_PREFIX_CHARS: usize = 16;
 
 /// Finds a bank by name or id.
-pub(super) type BankResolver = dyn Fn(&str) -> ApiResult<BankInfo> + Send + Sync;
+pub type BankResolver = dyn Fn(&str) -> ApiResult<BankInfo> + Send + Sync;
 
-pub(crate) struct Routing {
+pub struct Routing {
     pub(super) resolve_bank: Arc<BankResolver>,
     /// The id that the local bank gets when it is first used.
     pub(super) unused_local_bank: BankId,
@@ -161,7 +156,7 @@ impl Routing {
         is_new.then_some(move || resolve(LOCAL_BANK).map(drop))
     }
 
-    pub(crate) fn project_history(&self) -> &project::ProjectHistory {
+    pub fn project_history(&self) -> &ProjectHistory {
         self.mailboxes.history()
     }
 }

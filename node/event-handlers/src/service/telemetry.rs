@@ -10,37 +10,26 @@ use std::{
     time::Duration,
 };
 
+use folklore_api::{ApiError, ApiResult, TimeMs, script_id_in};
+use folklore_config::private_files as files;
+use folklore_events::{Event, EventKind, NameHash, Origin, digest, redacted_action};
 use folklore_fixes::step::StepStatus;
 use folklore_formats::{
     otlp::{Export, Trace},
     usage::ModelCall,
 };
+use folklore_ingest::Ingest;
+use folklore_pacing::{Pacer, timing};
+use folklore_privacy::PromptAndTools;
+use folklore_run_log::{Episodes, LogEntry, RunLog, Session};
+use folklore_stats::reported_turn;
 use folklore_store::run::{Run, Step};
 use tokio_util::sync::CancellationToken;
 
 use super::{Backlog, Recorder, Routing, blocking, logged, tool_call};
 use crate::{
-    activity::Pacer,
-    api::{ApiError, ApiResult, TimeMs, script_id_in},
-    conversations::{
-        aliases::{Alias, RunAliases},
-        event::{Event, EventKind, redacted_action},
-        files,
-        run_names::NameHash,
-        traces::{StoreError, WaitingTrace, WaitingTraces},
-    },
-    learning::{
-        episodes::Episodes,
-        ingest::Ingest,
-        run_log::{
-            RunLog,
-            origin::{Origin, digest},
-            session::{LogEntry, Session},
-        },
-    },
-    privacy::sanitize::PromptAndTools,
-    stats::cost::reported_turn,
-    timing,
+    aliases::{Alias, RunAliases},
+    traces::{StoreError, WaitingTrace, WaitingTraces},
 };
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -59,7 +48,7 @@ fn session_of(WaitingTrace { origin, trace, .. }: &WaitingTrace) -> String {
     format!("{SESSION_PREFIX}{key}")
 }
 
-pub(crate) struct Telemetry {
+pub struct Telemetry {
     pub(super) traces: WaitingTraces,
     /// The traces since the start whose instrumentation recorded no messages.
     pub(super) traces_without_content: AtomicU64,
@@ -76,7 +65,7 @@ impl Telemetry {
     /// Durably stores the traces of a request, and counts in `export` the records that are refused.
     ///
     /// Every error is one on which exporters retry. What was stored before it is recognised then.
-    pub(crate) fn receive_traces(&self, origin: &Origin, export: &mut Export) -> ApiResult<()> {
+    pub fn receive_traces(&self, origin: &Origin, export: &mut Export) -> ApiResult<()> {
         let unavailable = |error: StoreError| ApiError::unavailable(error.to_string());
         let mut written = None;
         for (id, (trace, records)) in std::mem::take(&mut export.traces) {
@@ -94,18 +83,18 @@ impl Telemetry {
     }
 
     /// Deletes the traces that would bring these erased sessions back. A grade may record a trace while it still waits.
-    pub(crate) fn erase_sessions(&self, sessions: &[&str]) -> ApiResult<()> {
+    pub fn erase_sessions(&self, sessions: &[&str]) -> ApiResult<()> {
         if !sessions.iter().any(|session| session.starts_with(SESSION_PREFIX)) {
             return Ok(());
         }
         self.erase_sessions_where(|session| sessions.contains(&session))
     }
 
-    pub(crate) fn erase_sessions_where(&self, is_erased: impl Fn(&str) -> bool) -> ApiResult<()> {
+    pub fn erase_sessions_where(&self, is_erased: impl Fn(&str) -> bool) -> ApiResult<()> {
         Ok(self.traces.erase(|waiting| is_erased(&session_of(waiting)))?)
     }
 
-    pub(crate) fn erase_matching(&self, matches: impl Fn(&Trace) -> bool) -> ApiResult<()> {
+    pub fn erase_matching(&self, matches: impl Fn(&Trace) -> bool) -> ApiResult<()> {
         Ok(self.traces.erase(|waiting| matches(&waiting.trace))?)
     }
 
@@ -386,8 +375,9 @@ impl<'a> EventList<'a> {
 
 #[cfg(test)]
 mod tests {
+    use folklore_run_log::MAX_TRACE_TURNS;
+
     use super::*;
-    use crate::learning::run_log::session::MAX_TRACE_TURNS;
 
     const FAILURE: (&str, &str) = ("deploy", "Error: not approved");
     const APPROVAL: (&str, &str) = ("request_approval", "approved");

@@ -2,14 +2,12 @@
 
 use std::collections::VecDeque;
 
+use folklore_api::ApiResult;
+use folklore_events::{Event, EventKind, EventReply};
+use folklore_run_log::{LogEntry, Session};
 use parking_lot::Mutex;
 
 use super::{Conversations, tool_call};
-use crate::{
-    api::ApiResult,
-    conversations::event::{Event, EventKind, EventReply},
-    learning::run_log::session::{LogEntry, Session},
-};
 
 /// A conversation that is dropped from memory is briefed again.
 const MAX_SESSIONS: usize = 1_024;

@@ -5,15 +5,12 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_api::ApiResult;
+use folklore_pacing::{Pacer, timing};
 use tokio_util::sync::CancellationToken;
 
 use super::{Conversations, blocking, logged};
-use crate::{
-    activity::Pacer,
-    api::ApiResult,
-    conversations::{outages, retention},
-    timing,
-};
+use crate::{outages, retention};
 
 const REPLAY_INTERVAL: Duration = Duration::from_secs(1);
 /// A hook that spools has usually reached the daemon first, which is activity. This finds the events of the others,
@@ -106,7 +103,7 @@ impl Conversations {
     }
 
     /// Completes urgent events, replays the spool, records traces, polls for outages and applies retention until `stop`.
-    pub(crate) async fn maintain(self: Arc<Self>, stop: CancellationToken) {
+    pub async fn maintain(self: Arc<Self>, stop: CancellationToken) {
         // The first event need not wait for the indexes of paths and decisions.
         let ingest = self.ingest.clone();
         tokio::task::spawn_blocking(move || {

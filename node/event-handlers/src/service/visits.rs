@@ -4,17 +4,13 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
+use folklore_api::ApiResult;
+use folklore_events::{Origin, project_key};
+use folklore_fixes::step::PROMPT_ACTION;
+use folklore_privacy::{is_function_word, is_listed, pieces};
 use folklore_store::run::Run;
 
 use super::Listing;
-use crate::{
-    api::ApiResult,
-    learning::run_log::{
-        origin::{Origin, project_key},
-        session::PROMPT_ACTION,
-    },
-    privacy::sanitize::words::{is_function_word, is_listed, pieces},
-};
 
 /// How long after its last step a visit may still be the subject of a lesson.
 const REMEMBERED_FOR: Duration = Duration::from_secs(12 * 3600);
@@ -33,7 +29,7 @@ impl Listing {
     /// The other project that a lesson about `projects` may come from, if a running conversation has worked in one.
     ///
     /// That is so if the agent's latest step was there, or if `text` has a name that occurred only there.
-    pub(crate) fn visit_behind(&self, projects: &[String], text: &str) -> ApiResult<Option<String>> {
+    pub fn visit_behind(&self, projects: &[String], text: &str) -> ApiResult<Option<String>> {
         if projects.is_empty() {
             return Ok(None);
         }

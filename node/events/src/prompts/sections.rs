@@ -81,7 +81,7 @@ fn sections(text: &str, is_wanted: impl Fn(&[&str]) -> bool) -> Vec<(Opening, &s
 }
 
 /// The text that the program has labelled as the goal, in English.
-pub(crate) fn goal(prompt: &str) -> Option<String> {
+pub fn goal(prompt: &str) -> Option<String> {
     let mut goals = sections(prompt, |words| match words {
         [noun] => GOAL_LABELS.contains(noun),
         [first, noun] => GOAL_LABELS.contains(noun) && !NOT_THE_USERS.contains(first),
@@ -96,7 +96,7 @@ pub(crate) fn goal(prompt: &str) -> Option<String> {
 }
 
 /// The sections that report an error, such as `## Error from the last action`.
-pub(crate) fn errors(prompt: &str) -> impl Iterator<Item = &str> {
+pub fn errors(prompt: &str) -> impl Iterator<Item = &str> {
     let found = sections(prompt, |words| words.contains(&"error")).into_iter();
     found.filter(|(opening, _)| *opening != Opening::Colon).map(|(_, body)| body)
 }

@@ -11,14 +11,12 @@ use std::{
     },
 };
 
+use folklore_config::private_files::{self as files, FileError};
 use folklore_os::{file, private};
+use folklore_store::integrity;
 use parking_lot::Mutex;
 
 use super::{Waiting, message::QueuedMessage};
-use crate::{
-    config::private_files::{self as files, FileError},
-    integrity,
-};
 
 pub(super) struct Disk {
     root: PathBuf,

@@ -1,28 +1,22 @@
 //! The messages of the queue, and how each is posted.
 
+use folklore_api::ApiResult;
+use folklore_client::Posted;
+use folklore_events::{
+    ConversationEnd, Event, EventKind, EventReply, GapCause, GatewayCall, GatewayReply, GatewayRequest, ModelReply,
+    Origin, Placement, Receipt, RunTag, SaveReceipt, placement, redacted_action, run_name,
+};
+use folklore_privacy::{altered, redact_name};
 use serde::{Deserialize, Serialize};
 
 use super::Queue;
-use crate::{
-    api::ApiResult,
-    conversations::{
-        ConversationEnd, Event, EventKind, EventReply, Origin,
-        event::redacted_action,
-        gateways::{GapCause, GatewayCall, GatewayReply, GatewayRequest, RunTag},
-        placement::{self, Placement},
-        receipts::{ModelReply, Receipt, SaveReceipt},
-        run_names::run_name,
-    },
-    interfaces::hooks::Posted,
-    privacy::sanitize::{altered, redact_name},
-};
 
 /// The memory of a message, apart from its text.
 const MESSAGE_BYTES: usize = 1024;
 
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(in crate::interfaces::gateway) enum Message {
+pub(crate) enum Message {
     Event(Box<Event>),
     Receipt(Box<SaveReceipt>),
     /// An end that no grader waits for.

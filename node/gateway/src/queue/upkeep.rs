@@ -2,15 +2,16 @@
 
 use std::{convert::Infallible, pin::pin, sync::Arc, time::Duration};
 
+use folklore_client::{Client, DaemonCallError};
+use folklore_events::{
+    GatewayCall, GatewayReply, GatewayRequest, RunTag,
+    gateways::{POLL, ROUTE},
+};
+use folklore_pacing::timing;
 use futures::future::{join, join_all};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::{Queue, RETRY_INTERVAL};
-use crate::{
-    conversations::gateways::{GatewayCall, GatewayReply, GatewayRequest, POLL, ROUTE, RunTag},
-    interfaces::client::{Client, DaemonCallError},
-    timing,
-};
 
 /// The runs whose messages are posted at once.
 const CONCURRENT_RUNS: usize = 8;

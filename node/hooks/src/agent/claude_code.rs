@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use folklore_client::MissingField;
 use folklore_formats::steps::element;
 use serde_json::{Value, json};
 
@@ -10,7 +11,6 @@ use super::{
     transcript::{self, elements, records},
     translation::{Call, Translation, refusal_reason},
 };
-use crate::interfaces::hooks::client_error::MissingField;
 
 const NOTIFICATION: &str = "<task-notification>";
 

@@ -3,6 +3,7 @@
 
 use std::{path::Path, thread, time::Duration};
 
+use folklore_client::MissingField;
 use folklore_fixes::step::StepStatus;
 use folklore_formats::{codex::CommandItem, steps};
 use serde_json::json;
@@ -12,7 +13,6 @@ use super::{
     transcript::{self, records},
     translation::{Call, Translation},
 };
-use crate::interfaces::hooks::client_error::MissingField;
 
 /// Codex writes its transcript on another thread, so an item can lag behind its hook.
 const ITEM_POLLS: u32 = 4;

@@ -7,16 +7,14 @@ use std::{
     time::Duration,
 };
 
+use folklore_client::MissingField;
 use folklore_formats::copilot::shell_result;
+use folklore_workspace::{Agent, user_dir};
 use serde_json::Value;
 
 use super::{
     transcript::{self, records},
     translation::{Call, Translation, refusal_reason},
-};
-use crate::{
-    interfaces::hooks::client_error::MissingField,
-    workspace::coding_agents::{Agent, user_dir},
 };
 
 /// Copilot CLI writes its transcript about twice a second, so the stop hooks' result can lag behind a prompt.

@@ -6,18 +6,16 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_client::MissingField;
+use folklore_events::{EventKind, digest};
 use folklore_formats::{gemini_cli::typed_text, steps};
+use folklore_workspace::GEMINI_SUBAGENT_TOOL;
 use serde_json::Value;
 
 use super::{
     state::push_bounded,
     transcript::{self, elements, records},
     translation::{Call, Translation},
-};
-use crate::{
-    conversations::{EventKind, digest},
-    interfaces::hooks::client_error::MissingField,
-    workspace::coding_agents::hook_events::GEMINI_SUBAGENT_TOOL,
 };
 
 /// Separates a subagent's task from its briefing. The client uses the same element for other hook output.

@@ -1,9 +1,9 @@
 //! What a dialect reports of one hook call, before the project of each event is known.
 
-use crate::conversations::EventKind;
+use folklore_events::EventKind;
 
 /// An event without its origin.
-pub(in crate::interfaces::hooks) struct Report {
+pub(crate) struct Report {
     pub kind: EventKind,
     pub call_id: Option<String>,
     pub subagent: Option<String>,

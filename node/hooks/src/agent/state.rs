@@ -9,15 +9,13 @@ use std::{
     time::Duration,
 };
 
+use folklore_config::private_files::{self as files, HOOKS_DIR};
+use folklore_events::{Event, EventKind, digest};
 use folklore_os::{file::FileExt, lock};
+use folklore_workspace::Agent;
 use serde::{Deserialize, Serialize};
 
 use super::{transcript, visits::Itinerary};
-use crate::{
-    config::private_files::{self as files, HOOKS_DIR},
-    conversations::{Event, EventKind, digest},
-    workspace::coding_agents::Agent,
-};
 
 const MAX_LIST_LEN: usize = 64;
 const KEPT_FOR: Duration = Duration::from_secs(7 * 24 * 3600);

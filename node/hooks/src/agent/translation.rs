@@ -2,7 +2,10 @@
 
 use std::path::Path;
 
+use folklore_client::MissingField;
+use folklore_events::EventKind;
 use folklore_formats::steps;
+use folklore_workspace::{Project, touches_excluded_folder};
 use serde_json::Value;
 
 use super::{
@@ -10,11 +13,6 @@ use super::{
     report::Report,
     state::{Background, State, push_bounded},
     text, words,
-};
-use crate::{
-    conversations::EventKind,
-    interfaces::hooks::client_error::MissingField,
-    workspace::project::{Project, touches_excluded_folder},
 };
 
 /// The most events of one hook call: all must be delivered before its deadline.

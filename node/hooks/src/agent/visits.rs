@@ -4,20 +4,18 @@
 
 use std::path::{Path, PathBuf};
 
+use folklore_events::{EventKind, Visit};
+use folklore_workspace::{Project, native};
 use serde::{Deserialize, Serialize};
 
 use super::report::Report;
-use crate::{
-    conversations::{EventKind, Visit},
-    workspace::project::{Project, native},
-};
 
 /// The visits whose ends are reported. Others end when they have been idle.
 const MAX_VISITS: usize = 4;
 
 /// The project that an event is recorded under.
 #[derive(Clone)]
-pub(in crate::interfaces::hooks) struct EventProject {
+pub(crate) struct EventProject {
     pub project: Project,
     pub visit: Option<Visit>,
 }

@@ -2,13 +2,13 @@
 
 use std::path::Path;
 
+use folklore_workspace::Agent;
 use jsonc_parser::cst::{CstInputValue, CstNode};
 
 use super::{
     HookCommand, InstallError, InstallScope, SettingsFile, hook_entries::is_blank, hooks_file, locations::settings_dir,
     mcp_entry::NAME, mcp_file, own_file,
 };
-use crate::workspace::coding_agents::Agent;
 
 const POLICY_PATHS: &str = "policyPaths";
 

@@ -8,24 +8,22 @@ use std::{
     process::{Command, Stdio},
 };
 
+use folklore_config::SandboxTeams;
 use folklore_os::{dirs, private};
+use folklore_workspace::{
+    Agent,
+    project::{common_git_dir, main_tree},
+};
 use serde::{Deserialize, Serialize};
 
 use super::{InstallError, settings_file};
-use crate::{
-    sharing::mailbox::SandboxTeams,
-    workspace::{
-        coding_agents::Agent,
-        project::{common_git_dir, main_tree},
-    },
-};
 
 /// Marks a portable command.
 pub(super) const FLAG: &str = "--checkout";
 
 /// The options that a portable command leaves out.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct CheckoutSetup {
+pub struct CheckoutSetup {
     pub data: PathBuf,
     pub url: Option<String>,
     pub ca_file: Option<PathBuf>,
@@ -37,12 +35,12 @@ pub(crate) struct CheckoutSetup {
 }
 
 impl CheckoutSetup {
-    pub(crate) fn of_sandbox(data: PathBuf) -> Self {
+    pub fn of_sandbox(data: PathBuf) -> Self {
         Self { data, url: None, ca_file: None, bank: None, ci: true }
     }
 
     /// That of the nearest folder at or above `dir`, within its repository. Starts no process.
-    pub(crate) fn find(agent: Agent, dir: &Path) -> Option<Self> {
+    pub fn find(agent: Agent, dir: &Path) -> Option<Self> {
         let checkout = Checkout::of(dir)?;
         checkout.folder.ancestors().find_map(|folder| {
             let path = checkout.setup_file(agent, folder);

@@ -2,15 +2,15 @@
 
 use std::path::Path;
 
+use folklore_workspace::{Agent, user_dir};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use toml::de::DeTable;
 
 use super::{InstalledHook, settings_file};
-use crate::workspace::coding_agents::{Agent, user_dir};
 
 /// The events whose Folklore handler has no trust, or has changed since it was trusted.
-pub(crate) fn untrusted_events(hook: &InstalledHook) -> Vec<String> {
+pub fn untrusted_events(hook: &InstalledHook) -> Vec<String> {
     let read = |path: &Path| settings_file::read(path).unwrap_or_default();
     let config = user_dir(Agent::Codex).map(|dir| read(&dir.join("config.toml"))).unwrap_or_default();
     let config = DeTable::parse(&config).ok();

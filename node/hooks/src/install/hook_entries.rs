@@ -9,16 +9,14 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_client::Remote;
+use folklore_workspace::{Agent, Platform};
 use jsonc_parser::{
     cst::{CstArray, CstInputValue, CstNode, CstObject},
     json,
 };
 
 use super::{CheckoutSetup, InstallError, InstallScope, SettingsFile, checkout, hooks_file, own_file, shell};
-use crate::{
-    interfaces::client::remote::Remote,
-    workspace::{coding_agents::Agent, project::Platform},
-};
 
 /// Gemini CLI blocks the agent on any exit code above 1, including the shell's 127 once the binary has been moved.
 /// PowerShell gives no such code for a missing program, and its version 5 has no `||`.
@@ -27,14 +25,14 @@ const IGNORE_FAILURE: &str = " || true";
 const SILENCE: &str = " 2>/dev/null";
 
 /// The shell command that a client runs for each event.
-pub(crate) struct HookCommand {
+pub struct HookCommand {
     agent: Agent,
     line: String,
 }
 
 impl HookCommand {
     /// `program` and `data` must be absolute: a client has its own `PATH` and working directory.
-    pub(crate) fn new(
+    pub fn new(
         agent: Agent,
         program: &Path,
         data: &Path,
@@ -45,7 +43,7 @@ impl HookCommand {
     }
 
     /// For a file that other machines may read.
-    pub(crate) fn portable(agent: Agent) -> Self {
+    pub fn portable(agent: Agent) -> Self {
         let mut line = format!("folklore hook {} {}", agent.name(), checkout::FLAG);
         // OpenCode's plugin uses no shell, and ignores failures itself.
         if Platform::CURRENT == Platform::Unix && agent != Agent::OpenCode {
@@ -145,7 +143,7 @@ impl fmt::Display for HookCommand {
 }
 
 /// A Folklore command in a client's settings.
-pub(crate) struct InstalledHook {
+pub struct InstalledHook {
     pub settings: PathBuf,
     pub words: Vec<String>,
     /// The events that run it.
@@ -155,11 +153,11 @@ pub(crate) struct InstalledHook {
 }
 
 impl InstalledHook {
-    pub(crate) fn is_portable(&self) -> bool {
+    pub fn is_portable(&self) -> bool {
         self.setup.is_some()
     }
 
-    pub(crate) fn option(&self, flag: &str) -> Option<&str> {
+    pub fn option(&self, flag: &str) -> Option<&str> {
         if let Some(CheckoutSetup { data, url, bank, .. }) = &self.setup {
             let options = [("--data", data.to_str()), ("--url", url.as_deref()), ("--bank", bank.as_deref())];
             return options.into_iter().find(|(name, _)| *name == flag)?.1;
@@ -171,10 +169,10 @@ impl InstalledHook {
 
 /// The distinct commands in the readable settings of the user, the current directory and its repository.
 /// A portable command counts only if this checkout is set up.
-pub(crate) fn installed_hooks(agent: Agent) -> Vec<InstalledHook> {
+pub fn installed_hooks(agent: Agent) -> Vec<InstalledHook> {
     let mut found = BTreeMap::<_, BTreeSet<_>>::new();
     let dir = std::env::current_dir().unwrap_or_default();
-    let root = crate::workspace::project::Project::of(&dir).root;
+    let root = folklore_workspace::Project::of(&dir).root;
     let in_project =
         |dir| [Some(InstallScope::Folder(dir)), (agent == Agent::ClaudeCode).then_some(InstallScope::Local(dir))];
     let scopes = [dir.as_path(), &root].into_iter().flat_map(in_project).flatten();
@@ -192,7 +190,7 @@ pub(crate) fn installed_hooks(agent: Agent) -> Vec<InstalledHook> {
 }
 
 /// Whether a project's own files have a portable command, enabled or not.
-pub(crate) fn has_portable_hooks(agent: Agent, project: &Path) -> bool {
+pub fn has_portable_hooks(agent: Agent, project: &Path) -> bool {
     let Ok(path) = hooks_file(agent, InstallScope::Shared(project)) else { return false };
     handlers(&path, agent).unwrap_or_default().iter().any(|(_, words)| words.iter().any(|word| word == checkout::FLAG))
 }

@@ -3,16 +3,16 @@
 use std::path::{Path, PathBuf};
 
 use folklore_os::dirs;
+use folklore_workspace::{Agent, path_variable, user_dir, user_folder};
 
 use super::{InstallError, checkout::Checkout};
-use crate::workspace::coding_agents::{Agent, path_variable, user_dir, user_folder};
 
 /// Claude Code's settings for one user in one project. No other client has such a file.
 pub(super) const LOCAL_SETTINGS: &str = ".claude/settings.local.json";
 
 /// Whose settings are meant.
 #[derive(Clone, Copy)]
-pub(crate) enum InstallScope<'a> {
+pub enum InstallScope<'a> {
     User,
     /// A project's own files, outside a repository.
     Folder(&'a Path),
@@ -24,7 +24,7 @@ pub(crate) enum InstallScope<'a> {
 
 impl<'a> InstallScope<'a> {
     /// Where to install for `project`, or else for the user.
-    pub(crate) fn choose(agent: Agent, project: Option<&'a Path>) -> Self {
+    pub fn choose(agent: Agent, project: Option<&'a Path>) -> Self {
         let Some(dir) = project else { return Self::User };
         match Checkout::of(dir) {
             None => Self::Folder(dir),
@@ -61,7 +61,7 @@ pub(super) fn settings_dir(agent: Agent, project: Option<&Path>) -> Result<PathB
 }
 
 /// The file that lists a client's hooks.
-pub(crate) fn hooks_file(agent: Agent, scope: InstallScope<'_>) -> Result<PathBuf, InstallError> {
+pub fn hooks_file(agent: Agent, scope: InstallScope<'_>) -> Result<PathBuf, InstallError> {
     if let InstallScope::Local(project) = scope {
         return Ok(project.join(LOCAL_SETTINGS));
     }
@@ -74,7 +74,7 @@ pub(crate) fn hooks_file(agent: Agent, scope: InstallScope<'_>) -> Result<PathBu
 }
 
 /// The file that lists a client's MCP servers. The user's file also has those of the local scope.
-pub(crate) fn mcp_file(agent: Agent, scope: InstallScope<'_>) -> Result<PathBuf, InstallError> {
+pub fn mcp_file(agent: Agent, scope: InstallScope<'_>) -> Result<PathBuf, InstallError> {
     let project = scope.project().filter(|_| !matches!(scope, InstallScope::Local(_)));
     let dir = settings_dir(agent, project)?;
     Ok(match (agent, project) {

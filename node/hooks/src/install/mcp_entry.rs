@@ -2,17 +2,15 @@
 
 use std::path::Path;
 
+use folklore_api::LOCAL_BANK;
+use folklore_client::Remote;
+use folklore_workspace::{Agent, Platform};
 use jsonc_parser::cst::{CstInputValue, CstNode, CstObject};
 
 use super::{
     InstallError, InstallScope, SettingsFile,
     checkout::{self, Checkout},
     hook_entries::{is_blank, is_folklore},
-};
-use crate::{
-    api::LOCAL_BANK,
-    interfaces::client::remote::Remote,
-    workspace::{coding_agents::Agent, project::Platform},
 };
 
 /// The name under which the server is registered.
@@ -21,19 +19,14 @@ pub(super) const NAME_TAKEN: &str = "it has another MCP server named \"folklore\
 
 /// The process that a client starts as its MCP server. No shell is involved.
 #[derive(PartialEq)]
-pub(crate) struct McpCommand {
+pub struct McpCommand {
     pub(super) program: String,
     pub(super) args: Vec<String>,
 }
 
 impl McpCommand {
     /// Without `bank`, the server writes to the bank that is never shared, as hooks do.
-    pub(crate) fn new(
-        program: &Path,
-        data: &Path,
-        remote: Option<&Remote>,
-        bank: Option<&str>,
-    ) -> Result<Self, InstallError> {
+    pub fn new(program: &Path, data: &Path, remote: Option<&Remote>, bank: Option<&str>) -> Result<Self, InstallError> {
         let text = |path: &Path| path.to_str().map(String::from).ok_or_else(|| InstallError::NotText(path.into()));
         let args = ["mcp", "--data", &text(data)?, "--bank", bank.unwrap_or(LOCAL_BANK)].map(String::from);
         let flags = remote.into_iter().flat_map(Remote::flags).map(|word| text(word.as_ref()));
@@ -41,7 +34,7 @@ impl McpCommand {
     }
 
     /// For a file that other machines may read.
-    pub(crate) fn portable(agent: Agent) -> Self {
+    pub fn portable(agent: Agent) -> Self {
         // Cursor may start a server outside the project.
         let folder = ["--project", "${workspaceFolder}"].into_iter().filter(|_| agent == Agent::Cursor);
         let args = ["mcp", checkout::FLAG, agent.name()].into_iter().chain(folder);

@@ -2,6 +2,7 @@
 
 use std::{cmp::Reverse, ops::Range, path::Path};
 
+use folklore_workspace::Agent;
 use toml::{
     Spanned,
     de::{DeTable, DeValue},
@@ -12,7 +13,6 @@ use super::{
     InstallError,
     mcp_entry::{McpCommand, NAME, NAME_TAKEN},
 };
-use crate::workspace::coding_agents::Agent;
 
 const SERVERS: &str = "mcp_servers";
 

@@ -4,11 +4,11 @@
 //! [`McpCommand`] the MCP entry.
 
 mod approval;
-mod checkout;
-mod codex_trust;
-mod hook_entries;
-mod locations;
-mod mcp_entry;
+pub(crate) mod checkout;
+pub(crate) mod codex_trust;
+pub(crate) mod hook_entries;
+pub(crate) mod locations;
+pub(crate) mod mcp_entry;
 mod mcp_toml;
 mod own_file;
 mod settings_file;
@@ -19,18 +19,18 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use crate::{api::ApiError, workspace::coding_agents::Agent};
+use folklore_api::ApiError;
+use folklore_workspace::Agent;
 
 use checkout::Checkout;
 pub(crate) use checkout::CheckoutSetup;
-pub(crate) use codex_trust::untrusted_events;
-pub(crate) use hook_entries::{HookCommand, InstalledHook, has_portable_hooks, installed_hooks};
+pub(crate) use hook_entries::{HookCommand, InstalledHook, has_portable_hooks};
 pub(crate) use locations::{InstallScope, hooks_file, mcp_file};
 pub(crate) use mcp_entry::McpCommand;
 use settings_file::SettingsFile;
 
 /// Keeps what belongs to this machine out of the repository, or with `None` removes it. Returns whether a file changes.
-pub(crate) fn set_up_checkout(
+pub fn set_up_checkout(
     agent: Agent,
     scope: InstallScope<'_>,
     setup: Option<&CheckoutSetup>,
@@ -44,7 +44,7 @@ pub(crate) fn set_up_checkout(
 
 /// Removes Folklore from the project's files outside `scope`, because the client would run both. A file that cannot be
 /// parsed runs nothing. Returns whether a file changes.
-pub(crate) fn remove_duplicates(
+pub fn remove_duplicates(
     agent: Agent,
     scope: InstallScope<'_>,
     is_installing: bool,
@@ -60,7 +60,7 @@ pub(crate) fn remove_duplicates(
 }
 
 /// Registers `command` for every event, or with `None` removes the hooks. Returns whether a file changes.
-pub(crate) fn set_hooks(
+pub fn set_hooks(
     agent: Agent,
     scope: InstallScope<'_>,
     command: Option<&HookCommand>,
@@ -80,7 +80,7 @@ pub(crate) fn set_hooks(
 }
 
 /// Registers the MCP server and its approvals, or with `None` removes them. Returns whether a file changes.
-pub(crate) fn set_mcp_server(
+pub fn set_mcp_server(
     agent: Agent,
     scope: InstallScope<'_>,
     commands: Option<(&HookCommand, &McpCommand)>,
@@ -104,7 +104,7 @@ pub(crate) fn set_mcp_server(
 
 /// Why a client's settings could not be edited.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum InstallError {
+pub enum InstallError {
     #[error("cannot find the client's settings: set HOME, or use --project")]
     NoUserHome,
     #[error("cannot update {}: {source}", .path.display())]

@@ -5,8 +5,9 @@
 
 use std::path::Path;
 
+use folklore_workspace::Platform;
+
 use super::InstallError;
-use crate::workspace::project::Platform;
 
 /// PowerShell ends a single-quoted string at any of these.
 const APOSTROPHES: [char; 5] = ['\'', '‘', '’', '‚', '‛'];

@@ -2,7 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use folklore_api::NoExample;
+use folklore_banks::Shards;
 use folklore_protocol::{Assessment, BankId, Claim, Lesson, LessonId, Standing, VoteKind};
+use folklore_recall::{CORRECTED, UNDONE, kind_of_work::work_tags};
+use folklore_scope::environment;
 use folklore_store::{
     catalogue::{RemoteHits, StoredExample},
     example::{Example, Grades, Sample, agent},
@@ -15,20 +19,7 @@ use super::{
     account::{Account, AnswerEvidence},
     ledger,
 };
-use crate::{
-    api::NoExample,
-    banks::shards::Shards,
-    environment,
-    learning::ingest::{
-        error::Result,
-        import_history::ImportLog,
-        relabel::was_undone,
-        retraction::{CORRECTED, UNDONE},
-        streaks::Streaks,
-        writer::Ingest,
-    },
-    recall::kind_of_work::work_tags,
-};
+use crate::{error::Result, import_history::ImportLog, relabel::was_undone, streaks::Streaks, writer::Ingest};
 
 /// Up to this many answers, any pass adds one to its situation. Each further answer needs one more equal pass in a
 /// row, so answers that vary from run to run stop growing the bank.
@@ -48,7 +39,7 @@ pub(super) struct Affirmed {
 
 impl Examples<'_> {
     /// The records that this node may still sign for examples or pooled cases.
-    pub(in crate::learning::ingest) fn room(&self, shard: &BankId, is_correction: bool) -> usize {
+    pub(crate) fn room(&self, shard: &BankId, is_correction: bool) -> usize {
         let Some(roster) = self.ingest.catalogue.roster(shard) else { return 0 };
         let quota = roster.policy().records_per_author.min(roster.unvouched_quota(false).unwrap_or(u32::MAX));
         let kept = if is_correction { 0 } else { quota as usize / RESERVED_PARTS };

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use folklore_banks::Shards;
 use folklore_fixes::step::message_action;
 use folklore_protocol::{BankId, LessonId, Outcome, RunDigest};
 use folklore_store::{catalogue::RemoteHits, example::SituationKey, run::Run};
 
 use super::{Examples, change::Change, scrubber::Scrubber, steps::graded_steps};
-use crate::{banks::shards::Shards, learning::ingest::error::Result};
+use crate::error::Result;
 
 /// Stands for a lost answer. A situation's key does not depend on it.
 const ANY_ANSWER: &str = "answer";

@@ -16,7 +16,7 @@ type Setting = (String, Vec<u8>);
 
 /// What a run's latest grade has made of it. The order of the fields is part of the stored format.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct RunExamples {
+pub struct RunExamples {
     /// `None` if nothing is known of the run.
     pub(super) outcome: Option<Outcome>,
     pub expected: Option<String>,

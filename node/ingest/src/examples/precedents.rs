@@ -1,8 +1,14 @@
-//! Makes the case that a graded run leaves for [precedents](crate::precedents), from the steps that examples are made of.
+//! Makes the case that a graded run leaves for precedents, from the steps that examples are made of.
 
 use std::sync::Arc;
 
+use folklore_precedents::{
+    Basis, Case, CaseAgent, CaseDecision, CaseId, CaseOrigin, Listing, Provenance, RightAnswer, SituationHashes,
+    WrongAnswer, answer_key, has_phrase, labels_of,
+};
+use folklore_privacy::{altered, find as find_markers, mask_message, placeholder};
 use folklore_protocol::{BankId, Outcome};
+use folklore_recall::{kind_of_work::precedents_tag, shared_form};
 use folklore_store::{
     example::{Situation, action_text},
     run::{Run, Step},
@@ -14,22 +20,14 @@ use super::{
     scrubber::{Scrubber, has_unseen_media},
     steps::{corrected_steps, graded_steps},
 };
-use crate::{
-    learning::ingest::error::{IngestError, Result},
-    precedents::{
-        Basis, Case, CaseAgent, CaseDecision, CaseId, CaseOrigin, Listing, Provenance, RightAnswer, SituationHashes,
-        WrongAnswer, answer_key, has_phrase, labels_of,
-    },
-    privacy::sanitize::{altered, find_markers, mask_message, placeholder},
-    recall::{examples::shared_form, kind_of_work::precedents_tag},
-};
+use crate::error::{IngestError, Result};
 
 /// A longer run keeps its last decisions.
 const MAX_DECISIONS: usize = 8;
 
 /// What a case needs of a run that was not imported.
 #[derive(Clone)]
-pub(crate) struct LiveCase {
+pub struct LiveCase {
     pub origin: CaseOrigin,
     /// What its system prompt and schemas list.
     pub listing: Arc<Listing>,
@@ -38,7 +36,7 @@ pub(crate) struct LiveCase {
 }
 
 /// A run with all that its grades say about it.
-pub(crate) struct GradedCase<'a> {
+pub struct GradedCase<'a> {
     pub run: &'a Run,
     pub outcome: Outcome,
     pub expected: Option<&'a str>,

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_precedents::SetAside;
 use folklore_protocol::{BankId, LessonId, RunDigest};
 use folklore_store::catalogue::RemoteHits;
 
@@ -10,7 +11,7 @@ use super::{
     change::Change,
     ledger::{self, Graded},
 };
-use crate::{learning::ingest::error::Result, precedents::SetAside};
+use crate::error::Result;
 
 const RUNS_PER_COMMIT: usize = 256;
 
@@ -22,7 +23,7 @@ impl Graded {
 
 impl Examples<'_> {
     /// Safe to repeat.
-    pub(in crate::learning::ingest) fn set_aside(&self, periods: &SetAside) -> Result<()> {
+    pub(crate) fn set_aside(&self, periods: &SetAside) -> Result<()> {
         for (bank, runs) in self.runs_to_change(periods) {
             if self.ingest.check_may_write(&bank).is_ok() {
                 runs.chunks(RUNS_PER_COMMIT).try_for_each(|runs| self.change_runs(&bank, runs, periods))?;

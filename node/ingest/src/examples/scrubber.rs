@@ -2,21 +2,18 @@
 
 use std::collections::HashMap;
 
+use folklore_api::NoExample;
 use folklore_fixes::step::{message_action, message_words};
 use folklore_formats::page;
+use folklore_privacy::{
+    Caller, Redactions, Strictness, Supplied, altered, id_markers, placeholder, replace_value, strip_injected,
+    without_markers,
+};
 use folklore_protocol::{Evidence, LessonDraft, LessonKind};
+use folklore_recall::shared_form;
 use folklore_store::{
     example::{Example, Hidden, INDUCED_BY, MAX_ANSWER_BYTES, Situation, action_text, without_thinking},
     run::Step,
-};
-
-use crate::{
-    api::NoExample,
-    privacy::sanitize::{
-        Caller, Redactions, Strictness, Supplied, altered, id_markers, placeholder, replace_value, strip_injected,
-        without_markers,
-    },
-    recall::examples::shared_form,
 };
 
 /// How an import or a trace records media, of which it has no hash.

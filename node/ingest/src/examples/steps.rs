@@ -4,6 +4,7 @@ use folklore_fixes::{
     ToolKind,
     step::{message_action, message_words},
 };
+use folklore_privacy::{altered, is_local_work};
 use folklore_protocol::Outcome;
 use folklore_store::{
     example::{Situation, called_tool, is_sentence, without_thinking},
@@ -15,7 +16,6 @@ use super::{
     attempts::{Reception, reception},
     scrubber::has_unseen_media,
 };
-use crate::privacy::sanitize::{altered, is_local_work};
 
 /// A longer run gives its first and its last steps.
 const MAX_STEPS: usize = 32;

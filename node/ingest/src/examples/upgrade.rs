@@ -6,7 +6,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_banks::{Shards, archive};
 use folklore_protocol::{Assessment, BankId, Claim, LessonId, Outcome, RunDigest};
+use folklore_recall::kind_of_work::work_tags;
 use folklore_store::{
     catalogue::{RemoteHits, StoredExample},
     example::{Example, Grades, SituationKey},
@@ -20,14 +22,10 @@ use super::{
     scrubber::Scrubber,
     steps::graded_steps,
 };
-use crate::{
-    banks::{archive, shards::Shards},
-    learning::ingest::{error::Result, import_history, writer::Ingest},
-    recall::kind_of_work::work_tags,
-};
+use crate::{error::Result, import_history, writer::Ingest};
 
 /// A bank or a shard with examples of release 0.1.3, which other sites' grades may challenge at any time.
-pub(crate) struct OldExamples {
+pub struct OldExamples {
     shard: BankId,
     /// The catalogue's revision at the last update.
     checked_revision: Option<u64>,

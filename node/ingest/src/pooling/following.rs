@@ -2,20 +2,15 @@
 
 use std::collections::{HashMap, HashSet};
 
+use folklore_api::ApiResult;
+use folklore_precedents::{CaseVersion, MAX_AGE, PeerCase, pooled};
 use folklore_protocol::{AuthorId, BankId, Basis, Claim, Disclosure, LessonId, Record, Roster};
+use folklore_recall::Changes;
 use rayon::prelude::*;
 
 use crate::{
-    api::ApiResult,
-    learning::ingest::{
-        pool_state::{Counted, Follower, Publication, Sent},
-        writer::Ingest,
-    },
-    precedents::{
-        MAX_AGE, PeerCase,
-        pooled::{self, CaseVersion},
-    },
-    recall::record_cursor::Changes,
+    pool_state::{Counted, Follower, Publication, Sent},
+    writer::Ingest,
 };
 
 /// With more new records, one pass over the bank is quicker than reading each by its id.

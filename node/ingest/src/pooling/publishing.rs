@@ -6,21 +6,16 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_api::ApiResult;
+use folklore_pacing::timing;
+use folklore_precedents::{CaseAgent, CaseId, CaseVersion, pooled};
 use folklore_protocol::Claim;
+use folklore_recall::CORRECTED;
+use folklore_scope::environment::environment_of;
 
 use crate::{
-    api::ApiResult,
-    environment::environment_of,
-    learning::ingest::{
-        pool_state::{Follower, Publisher, Sent},
-        retraction::CORRECTED,
-        writer::Ingest,
-    },
-    precedents::{
-        CaseAgent, CaseId,
-        pooled::{self, CaseVersion},
-    },
-    timing,
+    pool_state::{Follower, Publisher, Sent},
+    writer::Ingest,
 };
 
 /// An erasure compacts the database at every member. In between, a case is only withdrawn.

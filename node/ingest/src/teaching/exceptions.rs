@@ -1,19 +1,17 @@
 //! Keeps a correction within its scope: what holds on Linux or in one folder retires nothing anywhere else.
 
+use folklore_api::{ApiResult, SupersedeResponse, SupersededLesson, TeachResponse};
+use folklore_scope::{Scope, exception_tag};
 use folklore_store::{learn::Draft, sameness::Wording};
 
 use super::{Teacher, successor::SuccessorLesson};
-use crate::{
-    api::{ApiResult, SupersedeResponse, SupersededLesson, TeachResponse},
-    learning::ingest::NewVersion,
-    scope::{Scope, exception_tag},
-};
+use crate::NewVersion;
 
 impl Teacher {
     /// Has `commit` store a successor, which replaces the old lessons that its scope covers. The others stay current,
     /// and it becomes an exception to those whose scope it meets. Safe to repeat.
     ///
-    /// `commit` must teach through a handle [for that version](crate::learning::ingest::Ingest::for_version).
+    /// `commit` must teach through a handle [for that version](crate::Ingest::for_version).
     pub fn replace(
         &self,
         mut successor: SuccessorLesson,

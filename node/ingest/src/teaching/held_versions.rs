@@ -1,13 +1,11 @@
-//! Keeps a lesson's history in one line while some of its versions are [held](crate::recall::fallbacks).
+//! Keeps a lesson's history in one line while some of its versions are held.
 
+use folklore_api::ApiResult;
 use folklore_fixes::tags::PROPOSES_PREFIX;
 use folklore_protocol::{BankId, LessonDraft, LessonId, MAX_TAGS};
+use folklore_recall::{Fallbacks, Recipients, proposal_tag};
 
 use super::{Replaced, Teacher};
-use crate::{
-    api::ApiResult,
-    recall::{Recipients, fallbacks::Fallbacks, proposals::proposal_tag},
-};
 
 impl Teacher {
     pub fn fallbacks(&self) -> Fallbacks<'_> {

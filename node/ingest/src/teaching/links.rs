@@ -2,15 +2,15 @@
 
 use std::{net::Ipv4Addr, sync::LazyLock};
 
+use folklore_privacy::among;
+use folklore_recall::recommended;
 use folklore_store::run::Step;
 use regex::{Match, Regex};
 
-use crate::{privacy::sanitize::words::among, recall::recommended};
-
 /// The links that are remembered of a conversation.
-pub(crate) const MAX_LINKS: usize = 256;
+pub const MAX_LINKS: usize = 256;
 /// Marks a lesson with a link that its author never used. It waits for approval.
-pub(crate) const UNVERIFIED_TAG: &str = "unverified-link";
+pub const UNVERIFIED_TAG: &str = "unverified-link";
 
 /// A URL, an IPv4 address, or a name in a top-level domain that is no usual file extension or method.
 static LINK: LazyLock<Regex> = LazyLock::new(|| {
@@ -33,7 +33,7 @@ const MANUALS: &str = "docs doc documentation developer readthedocs wiki manual 
 const CITATIONS: &str = "see read look consult documented described explained docs documentation guide";
 
 /// The links of a text in lower case, without scheme or credentials. Those of private networks are left out.
-pub(crate) fn links(text: &str) -> impl Iterator<Item = String> {
+pub fn links(text: &str) -> impl Iterator<Item = String> {
     // A name such as `System.IO` or `ASP.NET` is no host.
     let is_host = |name: &Match<'_>| !name.as_str().split('/').next().unwrap_or_default().contains(char::is_uppercase);
     let found = LINK.captures_iter(text).filter_map(move |parts| parts.get(1).or(parts.get(2).filter(is_host)));
@@ -42,7 +42,7 @@ pub(crate) fn links(text: &str) -> impl Iterator<Item = String> {
 }
 
 /// The host of one of [`links`], without its port.
-pub(crate) fn host_of(link: &str) -> &str {
+pub fn host_of(link: &str) -> &str {
     link.split([':', '/', '?', '#']).next().unwrap_or_default()
 }
 
@@ -81,12 +81,12 @@ fn destinations(clause: &str) -> Vec<String> {
 }
 
 /// The links in the agent's own call, or in the user's turn.
-pub(crate) fn used_by(step: &Step) -> Vec<String> {
+pub fn used_by(step: &Step) -> Vec<String> {
     links(if step.is_call() { &step.action } else { &step.observation }).take(MAX_LINKS).collect()
 }
 
 /// Whether `text` recommends a link that is neither one of `used` nor the start of one.
-pub(crate) fn has_unused<'a>(text: &str, used: impl Iterator<Item = &'a String> + Clone) -> bool {
+pub fn has_unused<'a>(text: &str, used: impl Iterator<Item = &'a String> + Clone) -> bool {
     let starts = |link: &str, other: &str| {
         other.strip_prefix(link).is_some_and(|rest| rest.is_empty() || rest.starts_with(['/', ':', '?', '#']))
     };

@@ -5,50 +5,44 @@
 
 mod exceptions;
 mod held_versions;
-pub(super) mod links;
+pub mod links;
 pub(crate) mod project_lesson;
 mod proposals;
 mod release;
-mod replacement;
+pub(crate) mod replacement;
 mod reporting;
 mod restatement;
 mod revisions;
 mod routines;
-mod successor;
-mod text;
-mod waiting_line;
+pub(crate) mod successor;
+pub(crate) mod text;
+pub(crate) mod waiting_line;
 
 use std::{collections::VecDeque, path::Path, sync::Arc};
 
+use folklore_api::{ApiResult, OtherBanks};
+use folklore_config::{LessonSet, private_files::HOOKS_DIR};
 use folklore_protocol::{BankId, Claim, LessonId, State as LessonState, Verdict};
+use folklore_recall::{Approvals, Audience, Eligibility, LessonUse, RecentCommands, SelectionState, Selector, ran};
+use folklore_stats::ErrorHistory;
 use folklore_store::run::Step;
+use folklore_workspace::ProjectHistory;
 use parking_lot::Mutex;
 
 pub(crate) use self::{
     project_lesson::ProjectLesson,
-    replacement::MAX_REPLACED,
-    successor::{ProjectSource, Replaced, Role, Sharing, Stated, SuccessorLesson, rewording},
-    text::{add_expiry, sounds_temporary, title},
+    successor::{Replaced, Stated},
+    text::title,
     waiting_line::Destination,
 };
-use super::ingest::Ingest;
-use crate::{
-    api::{ApiResult, OtherBanks},
-    config::private_files::{HOOKS_DIR, LessonSet},
-    recall::{
-        Approvals, Audience, Eligibility, LessonUse, SelectionState, Selector,
-        ran::{self, RecentCommands},
-    },
-    stats::errors::ErrorHistory,
-    workspace::project::ProjectHistory,
-};
+use crate::Ingest;
 
 /// The directory in a home that has the counts of errors and uses. Its name is part of the stored format.
 const COUNTS_DIR: &str = "episodes";
 
 /// The teaching service. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Teacher(Arc<Inner>);
+pub struct Teacher(Arc<Inner>);
 
 #[derive(Clone)]
 struct Inner {
@@ -142,7 +136,7 @@ impl Teacher {
     }
 
     /// Notes the links that a step used and a risky command, for [`Self::review_tags`].
-    pub(super) fn remember_step(&self, step: &Step) {
+    pub fn remember_step(&self, step: &Step) {
         self.0.risky_commands.lock().note(step);
         let used = links::used_by(step);
         let mut recent = self.0.links.lock();

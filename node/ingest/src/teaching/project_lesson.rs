@@ -3,31 +3,24 @@
 //! Only a word-for-word copy of a known lesson is not stored. Any other text is, and the reply names the lessons that
 //! resemble it. Its author can then say that it replaces them, or that one of them says the same.
 
+use folklore_api::{ApiError, ApiResult, ClosestLesson, SupersedeResponse, TeachResponse};
+use folklore_banks::Shards;
 use folklore_fixes::tags::{CORRECTION, DECISION, FACT, TEMPORARY, Tags};
+use folklore_privacy::{Supplied, is_automatic};
 use folklore_protocol::{BankId, Evidence, Lesson, LessonDraft, LessonId, LessonKind, Verdict};
+use folklore_recall::{Candidate, Selector, is_in_other_playbook, redacted, rests_on_right_answer, triggers};
+use folklore_scope::{Scope, TEAM_TAG, environment};
 use folklore_store::{
     catalogue::RemoteHits,
-    lesson_class::{Classified, LessonMark},
-};
-use folklore_store::{
     learn::Draft,
+    lesson_class::{Classified, LessonMark},
+    nearest::Fit,
     sameness::{Advice, Wording},
 };
 
 use super::{
     Replaced, Stated, Teacher, audience,
     text::{add_expiry, sounds_temporary, title},
-};
-use crate::{
-    api::{ApiError, ApiResult, ClosestLesson, SupersedeResponse, TeachResponse},
-    banks::shards::Shards,
-    environment,
-    privacy::sanitize::{Supplied, is_automatic},
-    recall::{
-        Candidate, Selector, kind_of_work::Fit, redacted, results::rests_on_right_answer, rules::is_in_other_playbook,
-        triggers,
-    },
-    scope::{Scope, TEAM_TAG},
 };
 
 /// The similar lessons that a reply shows.
@@ -38,7 +31,7 @@ const MAX_COMPARED: usize = 12;
 const MAX_REMOVED: usize = 256;
 
 /// A lesson about a project, before it is redacted.
-pub(crate) struct ProjectLesson {
+pub struct ProjectLesson {
     /// An empty title is derived. The tag [`DECISION`] keeps the lesson out of the briefing, and [`CORRECTION`] makes it
     /// a rule that is always in it.
     pub fields: LessonDraft,
@@ -373,6 +366,6 @@ fn complete(fields: &mut LessonDraft, is_by_model: bool, now_ms: u64) {
 }
 
 /// A lesson as the reply to `teach` shows it.
-pub(crate) fn closest_lesson(lesson: &Lesson) -> ClosestLesson {
+pub fn closest_lesson(lesson: &Lesson) -> ClosestLesson {
     ClosestLesson { id: lesson.id().to_string(), content: redacted(lesson).content }
 }

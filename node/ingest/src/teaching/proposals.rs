@@ -1,10 +1,10 @@
-//! Writes the records that follow from a decision about a [proposal](crate::recall::proposals).
+//! Writes the records that follow from a decision about a proposal.
 
+use folklore_api::ApiResult;
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Claim, History, LessonId};
 
 use super::Teacher;
-use crate::api::ApiResult;
 
 impl Teacher {
     /// Approves a lesson that a person has just read and released, if it is a proposal and this node curates.

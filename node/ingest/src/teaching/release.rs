@@ -1,14 +1,12 @@
 //! Stores a lesson that has waited for a person, or for its bank's declaration about customers' data.
 
+use folklore_api::{ApiError, ApiResult, short_id};
+use folklore_privacy::{Strictness, Supplied};
 use folklore_protocol::LessonId;
 use folklore_store::lesson_class::Classified;
 
 use super::{Destination, ProjectLesson, Replaced, Teacher, waiting_line::next_version};
-use crate::{
-    api::{ApiError, ApiResult, short_id},
-    learning::ingest::{LessonPlacement, Relation, WaitingLesson},
-    privacy::sanitize::{Strictness, Supplied},
-};
+use crate::{LessonPlacement, Relation, WaitingLesson};
 
 impl Teacher {
     /// Stores a waiting lesson with all its words, and returns its id in the bank. Safe to repeat.

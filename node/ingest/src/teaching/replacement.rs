@@ -2,8 +2,14 @@
 //!
 //! This is where the [`History`] of a bank is written. The new lesson is stored first, so an interruption loses neither.
 
+use folklore_api::{
+    ApiError, ApiResult, SupersedeEffect, SupersedeResponse, SupersededLesson, TeachResponse, supersede,
+};
 use folklore_fixes::tags::{FACT, FOLDS_PREFIX, SUPERSEDES_PREFIX, Tags};
 use folklore_protocol::{BankId, Claim, History, Lesson, LessonDraft, LessonId, MAX_TAGS};
+use folklore_recall::{folds_tag, is_in_other_playbook, proposal_tag, triggers};
+use folklore_scope::{Scope, personal::PERSONAL_TAG};
+use folklore_scripts::routine;
 use folklore_store::{
     learn::Draft,
     lesson_class::Classified,
@@ -15,17 +21,10 @@ use super::{
     project_lesson::closest_lesson,
     successor::{Replaced, SuccessorLesson, is_history_tag},
 };
-use crate::{
-    api::{ApiError, ApiResult, SupersedeEffect, SupersedeResponse, SupersededLesson, TeachResponse, supersede},
-    learning::ingest::NewVersion,
-    privacy::personal::PERSONAL_TAG,
-    recall::{folds_tag, proposals::proposal_tag, rules::is_in_other_playbook, triggers},
-    scope::Scope,
-    scripts::routine,
-};
+use crate::NewVersion;
 
 /// The lessons that one lesson can replace by name.
-pub(crate) const MAX_REPLACED: usize = 8;
+pub const MAX_REPLACED: usize = 8;
 /// The earlier versions that a correction's tags name too. Nodes up to release 0.1.0 follow no chain of tags.
 const INHERITED_TAGS: usize = 2;
 /// The lessons that are compared with a replaced one.

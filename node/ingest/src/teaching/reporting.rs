@@ -2,16 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use folklore_api::{ApiResult, ReportCounts, ReportVerdict};
 use folklore_protocol::{BankId, LessonId};
+use folklore_recall::reports;
 
 use super::Teacher;
-use crate::{
-    api::{ApiResult, ReportCounts, ReportVerdict},
-    recall::reports,
-};
 
 impl Teacher {
-    /// The bank must [take reports](crate::recall::Library::takes_reports). If its commit fails, nothing is counted.
+    /// The bank must take reports. If its commit fails, nothing is counted.
     pub fn report(&self, bank: &BankId, verdicts: &BTreeMap<LessonId, ReportVerdict>) -> ApiResult<()> {
         let mut by_shard: BTreeMap<BankId, BTreeMap<_, _>> = BTreeMap::new();
         for (id, verdict) in verdicts {

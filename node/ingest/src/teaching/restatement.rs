@@ -1,15 +1,13 @@
 //! Keeps track of which of two opposite rules a user has stated last.
 
+use folklore_api::{ApiResult, OtherBanks};
 use folklore_fixes::tags::{CORRECTION, Tags};
 use folklore_protocol::{BankId, Evidence, Lesson, LessonId};
+use folklore_recall::{Audience, Candidate};
+use folklore_scope::personal::is_personal;
 use folklore_store::sameness::Profile;
 
 use super::Teacher;
-use crate::{
-    api::{ApiResult, OtherBanks},
-    privacy::personal::is_personal,
-    recall::{Audience, Candidate},
-};
 
 impl Teacher {
     /// Notes that the user has just stated `rule`. If they had reversed it in between, it is their latest word again.

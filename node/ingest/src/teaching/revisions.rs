@@ -2,18 +2,16 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use folklore_api::ApiResult;
+use folklore_privacy::is_automatic;
 use folklore_protocol::{
     BankId, Claim, LessonId,
     rulebook::{Maker, Revision},
 };
+use folklore_recall::{evidence_in, has_decisions, may_be_persons_word, reason_body};
 
 use super::{Inner, Replaced, Teacher};
-use crate::{
-    api::ApiResult,
-    learning::ingest::NewVersion,
-    privacy::sanitize::is_automatic,
-    recall::{decisions::has_decisions, results::may_be_persons_word, revisions::reason_body, rules::evidence_in},
-};
+use crate::NewVersion;
 
 const REJECTED: &str = "The proposal that built on it was rejected.";
 
@@ -73,7 +71,7 @@ impl Teacher {
         ingest.revisions().revise(&shard, revision, Vec::new())
     }
 
-    /// A held version may replace others only where agents get a [fallback](crate::recall::fallbacks) for it. Any other
+    /// A held version may replace others only where agents get a fallback for it. Any other
     /// is recorded once it is approved.
     fn may_displace(&self, shard: &BankId, id: &LessonId) -> ApiResult<bool> {
         let library = self.0.ingest.library();

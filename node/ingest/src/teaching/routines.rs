@@ -1,19 +1,17 @@
 //! Keeps a routine code when a person writes or corrects it. The playbook's writer has checks of its own.
 
+use folklore_api::{self as api, ApiError, ApiResult};
 use folklore_fixes::tags::CORRECTION;
+use folklore_privacy::Redactions;
 use folklore_protocol::{Evidence, Lesson, LessonDraft};
+use folklore_recall::LessonAuthor;
+use folklore_scripts::routine;
 use folklore_store::{
     lesson_class::{Classified, LessonMark},
     run::one_line,
 };
 
 use super::Teacher;
-use crate::{
-    api::{self, ApiError, ApiResult},
-    privacy::sanitize::Redactions,
-    recall::authorship::LessonAuthor,
-    scripts::routine,
-};
 
 /// What a person's routine must keep, whatever a successor inherits.
 pub(super) struct PersonsRoutine {

@@ -5,13 +5,23 @@
 
 use std::collections::BTreeSet;
 
+use folklore_api::{ApiError, ApiResult, short_id};
 use folklore_fixes::tags::{
     ALL_PROJECTS, CORRECTION, DECISION, FACT, FIX_PREFIX, FOLDS_PREFIX, NEEDS_PREFIX, PROJECT_PREFIX, PROPOSES_PREFIX,
     RECOVERY, SUPERSEDES_PREFIX, Tags,
 };
+use folklore_privacy::{is_automatic, readers::PRIVATE_TAG};
 use folklore_protocol::{
     BankId, Evidence, History, Lesson, LessonDraft, LessonId, LessonKind, MAX_TAGS, MAX_TASK_BYTES,
 };
+use folklore_recall::{SAFETY_TAG, is_hold_tag, kind_of_work, support, triggers};
+use folklore_scope::{
+    self as scope, PLACED_TAG, Place, Scope, StatedScope, TEAM_TAG,
+    environment::{self, environment_of},
+    package_of,
+    personal::{self, PERSONAL_TAG},
+};
+use folklore_scripts::routine;
 use folklore_store::{
     learn::Draft,
     lesson_class::{Classified, LessonMark},
@@ -19,22 +29,9 @@ use folklore_store::{
     run::{one_line, shorten},
     sameness::Wording,
 };
+use folklore_workspace::notes;
 
 use super::{Teacher, routines::PersonsRoutine, title};
-use crate::{
-    api::{ApiError, ApiResult, short_id},
-    environment::{self, environment_of},
-    packages::package_of,
-    privacy::{
-        personal::{self, PERSONAL_TAG},
-        readers::PRIVATE_TAG,
-        sanitize::is_automatic,
-    },
-    recall::{is_hold_tag, kind_of_work, results::SAFETY_TAG, support, triggers},
-    scope::{self, PLACED_TAG, Place, Scope, StatedScope, TEAM_TAG},
-    scripts::routine,
-    workspace::notes,
-};
 
 /// The exceptions that a correction takes over, so that tags remain for its history.
 const MAX_INHERITED_EXCEPTIONS: usize = 2;
@@ -43,14 +40,14 @@ const MAX_PROJECTS: usize = 4;
 
 /// A lesson that its successor's author names, in the bank where it is replaced.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Replaced {
+pub struct Replaced {
     pub id: LessonId,
     pub bank: BankId,
 }
 
 /// What the author of a successor has said. The default is a model's correction that says nothing beyond its draft.
 #[derive(Clone, Default)]
-pub(crate) struct Stated {
+pub struct Stated {
     /// The draft is only a [new wording](rewording) of the old advice, so it takes all other fields and tags too.
     pub is_rewording: bool,
     pub scope: StatedScope,
@@ -64,7 +61,7 @@ pub(crate) struct Stated {
 
 /// How a lesson about a project reaches agents, the widest first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Role {
+pub enum Role {
     /// It is in every briefing.
     Rule,
     /// It competes for the briefing.
@@ -75,7 +72,7 @@ pub(crate) enum Role {
 
 /// Where the project in a draft's tags comes from.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) enum ProjectSource {
+pub enum ProjectSource {
     /// A model was working there, so the text may be about it.
     #[default]
     Conversation,
@@ -87,7 +84,7 @@ pub(crate) enum ProjectSource {
 
 /// What an author has said about sharing the successor of a personal lesson.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) enum Sharing {
+pub enum Sharing {
     Unsaid,
     /// A client or a conversation sends it to the project's bank.
     #[default]
@@ -97,7 +94,7 @@ pub(crate) enum Sharing {
 }
 
 /// A lesson with all that it inherits, ready for [`Teacher::replace`].
-pub(crate) struct SuccessorLesson {
+pub struct SuccessorLesson {
     pub draft: Draft,
     /// A person has confirmed a preview of this very change, so no copy or lookalike of an old lesson goes with it.
     pub is_exact: bool,
@@ -256,7 +253,7 @@ impl Role {
 }
 
 /// The draft of a [rewording](Stated::rewording). Without a title, it gets its first sentence.
-pub(crate) fn rewording(content: &str, new_title: Option<&str>, evidence: Evidence) -> Draft {
+pub fn rewording(content: &str, new_title: Option<&str>, evidence: Evidence) -> Draft {
     let fields = LessonDraft {
         kind: LessonKind::Strategy,
         title: new_title.map_or_else(|| title(content), str::to_owned),

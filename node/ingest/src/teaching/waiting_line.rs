@@ -2,27 +2,21 @@
 
 use std::cmp::Reverse;
 
+use folklore_api::ApiResult;
 use folklore_fixes::tags::Tags;
+use folklore_privacy::{Supplied, is_automatic};
 use folklore_protocol::{Evidence, Lesson};
+use folklore_recall::{COPY_PREFIX, CORRECTED_TAG, Candidate, MERGED_TAG, may_be_persons_word};
 use folklore_store::lesson_class::Classified;
 
 use super::{ProjectLesson, Replaced, Teacher, successor::is_history_tag};
 use crate::{
-    api::ApiResult,
-    learning::{
-        ingest::WaitingLesson,
-        lines::{self, Inserted, LinePosition},
-    },
-    privacy::sanitize::{Supplied, is_automatic},
-    recall::{
-        Candidate,
-        results::may_be_persons_word,
-        rules::{COPY_PREFIX, CORRECTED_TAG, MERGED_TAG},
-    },
+    WaitingLesson,
+    lines::{self, Inserted, LinePosition},
 };
 
 /// Where an approval would put what waits.
-pub(crate) enum Destination {
+pub enum Destination {
     /// It is a whole lesson.
     Itself,
     /// It is a line of the current lesson `into`.

@@ -6,7 +6,7 @@
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 /// The longest answer that is parsed, including its reasoning.
-pub const MAX_ANSWER_BYTES: usize = 1024 * 1024;
+pub(crate) const MAX_ANSWER_BYTES: usize = 1024 * 1024;
 /// The most opening braces at which parsing is attempted.
 const MAX_TRIES: usize = 512;
 /// The bytes that all attempts to repair JSON may scan together. This bounds the work for an answer full of braces.
@@ -49,7 +49,7 @@ pub struct ToldLessons {
     pub lessons: Vec<ToldLesson>,
     /// Why there are none.
     #[serde(default)]
-    pub none: Option<String>,
+    pub(crate) none: Option<String>,
 }
 
 /// An answer to the judge's prompt.
@@ -81,7 +81,7 @@ pub fn verdict(text: &str) -> Result<ToldVerdict, String> {
 }
 
 /// Parses the last JSON object that has `field`, because the model's reasoning may contain earlier drafts.
-pub(crate) fn read<T: DeserializeOwned>(text: &str, field: &str) -> Result<T, String> {
+pub fn read<T: DeserializeOwned>(text: &str, field: &str) -> Result<T, String> {
     if text.len() > MAX_ANSWER_BYTES {
         return Err(format!("it has {} bytes, more than the {MAX_ANSWER_BYTES} that are read", text.len()));
     }

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use folklore_api::Ask;
 use folklore_fixes::lesson_text::{JUDGED_LINE, PROOF_LINE};
 use folklore_protocol::{
     Lesson, LessonDraft, LessonKind, MAX_CONDITION_BYTES, MAX_CONTENT_BYTES, MAX_DOMAIN_BYTES, MAX_TAG_BYTES, MAX_TAGS,
@@ -25,7 +26,6 @@ use super::{
     quotation,
     trace::{self, succeeded},
 };
-use crate::api::Ask;
 
 /// The quotations that a lesson keeps.
 const MAX_QUOTES: usize = 4;
@@ -53,7 +53,7 @@ pub struct Checked {
 
 /// Checks the lessons of an answer against the runs that the prompt showed. `by` names the model.
 #[must_use]
-pub fn lessons(told: ToldLessons, ask: Ask, runs: &[&Run], by: &str, given: Given<'_>) -> Checked {
+pub(crate) fn lessons(told: ToldLessons, ask: Ask, runs: &[&Run], by: &str, given: Given<'_>) -> Checked {
     let mut out = Checked { none: told.none.filter(|why| !why.trim().is_empty()), ..Checked::default() };
     if told.lessons.len() > max_entries(ask) {
         out.problems.push(format!("{} lessons where at most {} are wanted", told.lessons.len(), max_entries(ask)));
@@ -72,7 +72,7 @@ pub fn lessons(told: ToldLessons, ask: Ask, runs: &[&Run], by: &str, given: Give
 }
 
 /// Parses a model's answer and checks its lessons against the runs.
-pub(crate) fn answer(text: &str, ask: Ask, runs: &[&Run], by: &str, injected: Given<'_>) -> Checked {
+pub fn answer(text: &str, ask: Ask, runs: &[&Run], by: &str, injected: Given<'_>) -> Checked {
     match super::answer::lessons(text) {
         Ok(parsed) => lessons(parsed, ask, runs, by, injected),
         Err(problem) => Checked { problems: vec![problem], ..Checked::default() },
@@ -234,7 +234,7 @@ pub fn is_verdict(outcome: &RunOutcome) -> bool {
 
 /// Whether a run's `judged_by` names a model that Folklore asked.
 #[must_use]
-pub fn is_by_model(judge: &str) -> bool {
+pub(crate) fn is_by_model(judge: &str) -> bool {
     judge.starts_with(JUDGED_BY)
 }
 

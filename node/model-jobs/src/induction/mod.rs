@@ -9,7 +9,7 @@
 //!                             └── objection ←────┘  once
 //! ```
 //!
-//! Ingest never waits for a model. Each request is a job in a durable queue ([`folklore_store::storage::jobs`]) that [`worker`](super::worker)
+//! Ingest never waits for a model. Each request is a job in a durable queue ([`folklore_store::storage::jobs`]) that [`worker`](crate::worker)
 //! processes. Replies are untrusted: they are size-limited, and a lesson must quote its run verbatim. Prompts are
 //! redacted before they are sent ([`folklore_models::chat`]).
 
@@ -18,8 +18,8 @@ pub mod check;
 mod placeholder;
 pub mod prompt;
 pub(crate) mod quotation;
-pub(super) mod schema;
-pub(crate) mod trace;
+pub mod schema;
+pub mod trace;
 
 /// The backend without a model.
 pub const EXTRACTIVE: &str = "extractive";

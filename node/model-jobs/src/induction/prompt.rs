@@ -4,29 +4,27 @@
 //! of a template, because small models copy templates. The reply is one JSON object, parsed by `answer.rs` and
 //! validated by `check.rs`. The model gets one chance to correct an invalid reply.
 
+use folklore_api::Ask;
+use folklore_banks::archive::MAX_GROUP;
 use folklore_models::chat::Prompt;
 use folklore_store::run::{Run, RunOutcome, RunStatus, Step};
 
 use super::trace;
 use crate::{
-    api::Ask,
-    banks::archive::MAX_GROUP,
-    learning::{
-        obstacle::has_obstacle,
-        render::{self, PromptBudget},
-    },
+    obstacle::has_obstacle,
+    render::{self, PromptBudget},
 };
 
 /// The most lessons from one run.
-pub const MAX_LESSONS_A_RUN: usize = folklore_store::learn::MAX_LESSONS_A_RUN;
+pub(crate) const MAX_LESSONS_A_RUN: usize = folklore_store::learn::MAX_LESSONS_A_RUN;
 /// The most lessons from comparing the runs of one task.
-pub const MAX_CONTRASTS: usize = folklore_store::learn::MAX_CONTRASTS;
+pub(crate) const MAX_CONTRASTS: usize = folklore_store::learn::MAX_CONTRASTS;
 /// The most procedures from one run.
-pub const MAX_PROCEDURES: usize = 8;
+pub(crate) const MAX_PROCEDURES: usize = 8;
 
 /// The most lessons in an answer.
 #[must_use]
-pub fn max_entries(ask: Ask) -> usize {
+pub(crate) fn max_entries(ask: Ask) -> usize {
     match ask {
         Ask::Lessons => MAX_LESSONS_A_RUN,
         Ask::Contrast => MAX_CONTRASTS,
@@ -127,10 +125,10 @@ pub fn of(ask: Ask, runs: &[&Run], max: usize) -> Prompt {
 }
 
 /// A prompt about runs.
-pub(crate) struct RunPrompt {
+pub struct RunPrompt {
     pub prompt: Prompt,
     /// The step that each line of the user's message shows.
-    pub line_steps: Vec<Option<render::StepNumber>>,
+    pub(crate) line_steps: Vec<Option<render::StepNumber>>,
 }
 
 fn with_steps(ask: Ask, runs: &[&Run], max: usize) -> RunPrompt {
@@ -164,7 +162,7 @@ fn with_steps(ask: Ask, runs: &[&Run], max: usize) -> RunPrompt {
 
 /// Like [`of`], with the runs shortened until the prompt fits the budget's tokens. `None` if that is impossible.
 /// A trace is never shortened, because its caller can send it in smaller parts.
-pub(crate) fn fitted(ask: Ask, runs: &[&Run], budget: PromptBudget) -> Option<RunPrompt> {
+pub fn fitted(ask: Ask, runs: &[&Run], budget: PromptBudget) -> Option<RunPrompt> {
     let PromptBudget { bytes: mut max, tokens } = budget;
     if trace::is_decomposition(ask, runs) {
         return Some(with_steps(ask, runs, render::WHOLE)).filter(|shown| shown.prompt.tokens() <= tokens);

@@ -1,10 +1,11 @@
 //! Verifies that a model's quotation occurs in the step that it names.
 
+use folklore_api::single_spaced;
 use folklore_models::chat::without_hashes;
 use folklore_protocol::canonical::shorten;
 use folklore_store::run::Run;
 
-use crate::{api::text::single_spaced, learning::render::QUOTE};
+use crate::render::QUOTE;
 
 /// A quotation with fewer letters and digits occurs by chance.
 const MIN_QUOTE_CHARS: usize = 4;

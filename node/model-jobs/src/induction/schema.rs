@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use folklore_api::{Ask, single_spaced};
 use folklore_models::chat::Schemas;
 use folklore_store::run::Run;
 use serde_json::{Map, Value, json};
@@ -15,11 +16,8 @@ use super::{
     trace::{self, succeeded},
 };
 use crate::{
-    api::{Ask, text::single_spaced},
-    learning::{
-        obstacle::has_obstacle,
-        render::{QUOTE, StepNumber, breaks::pieces},
-    },
+    obstacle::has_obstacle,
+    render::{QUOTE, StepNumber, breaks::pieces},
 };
 
 /// With more quotations than this the grammar is slow, so quoting is left free.
@@ -27,7 +25,7 @@ const MAX_LISTED_QUOTES: usize = 400;
 const MAX_QUOTE_CHARS: usize = 100;
 
 /// The schemas for the answer to `prompt`, which shows `runs`.
-pub(crate) fn of(ask: Ask, prompt: &RunPrompt, runs: &[&Run]) -> Schemas {
+pub fn of(ask: Ask, prompt: &RunPrompt, runs: &[&Run]) -> Schemas {
     if trace::is_decomposition(ask, runs) {
         return Schemas { constrained: answer(ask, Value::Null, true), portable: answer(ask, Value::Null, false) };
     }
@@ -131,7 +129,7 @@ fn citation(ask: Ask, quote: Value, run: Value, step: Value) -> Value {
 }
 
 /// An object with exactly these fields, in this order.
-pub(crate) fn object(fields: impl IntoIterator<Item = (&'static str, Value)>) -> Value {
+pub fn object(fields: impl IntoIterator<Item = (&'static str, Value)>) -> Value {
     let (required, properties): (Vec<_>, Map<_, _>) =
         fields.into_iter().map(|(name, schema)| (name, (name.to_owned(), schema))).unzip();
     json!({"type": "object", "properties": properties, "required": required, "additionalProperties": false})

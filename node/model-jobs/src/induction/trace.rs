@@ -3,13 +3,11 @@
 //! A corpus rarely has labels, and its traces have no observations to judge by. So a trace is used unless its label
 //! says that it is wrong.
 
-mod parts;
+pub(crate) mod parts;
 
+use folklore_api::Ask;
 use folklore_formats::REASONING_TRACE;
 use folklore_store::run::{Run, RunStatus};
-
-pub(crate) use self::parts::PartCursor;
-use crate::api::Ask;
 
 pub(super) const RULES: &str = concat!(
     "You turn a worked solution into a reference for solving other problems. Find the intermediate goals that the ",
@@ -26,7 +24,7 @@ pub(super) const RULES: &str = concat!(
 
 pub(super) const QUESTION: &str = "Write an entry for each intermediate goal of this solution.";
 
-pub(crate) fn is_trace(run: &Run) -> bool {
+pub fn is_trace(run: &Run) -> bool {
     run.tags.iter().any(|tag| tag == REASONING_TRACE)
 }
 
@@ -35,16 +33,16 @@ pub(super) fn succeeded(run: &Run) -> bool {
 }
 
 /// Whether procedures may be drawn from a run: a success, or a trace without a label.
-pub(crate) fn has_procedures(run: &Run) -> bool {
+pub fn has_procedures(run: &Run) -> bool {
     succeeded(run) || (run.outcome.status == RunStatus::Unknown && is_trace(run))
 }
 
 /// Whether a run needs a verdict before `ask` can be answered.
-pub(crate) fn lacks_label(ask: Ask, run: &Run) -> bool {
+pub fn lacks_label(ask: Ask, run: &Run) -> bool {
     run.outcome.status == RunStatus::Unknown && !is_decomposition(ask, &[run])
 }
 
 /// Whether the request is for the procedures of a trace.
-pub(crate) fn is_decomposition(ask: Ask, runs: &[&Run]) -> bool {
+pub fn is_decomposition(ask: Ask, runs: &[&Run]) -> bool {
     ask == Ask::Procedures && runs.first().is_some_and(|run| is_trace(run))
 }

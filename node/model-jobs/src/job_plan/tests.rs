@@ -1,5 +1,6 @@
+use folklore_config::InductionOptions;
+
 use super::*;
-use crate::config::induction::InductionOptions;
 
 fn configured() -> Models {
     let options = InductionOptions { model: Some("writer".into()), ..InductionOptions::default() };

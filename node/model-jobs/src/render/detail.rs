@@ -13,7 +13,7 @@ const LEAST_PROSE_BYTES: usize = 72;
 
 /// The bytes that are shown of each text.
 #[derive(Clone, Copy)]
-pub(crate) struct Detail {
+pub struct Detail {
     user: usize,
     assistant: usize,
     prose: usize,
@@ -68,7 +68,7 @@ impl Detail {
 }
 
 /// Tried in turn until the prompt fits. Outputs shrink first, and the user's words last.
-pub(crate) const DETAILS: [Detail; 6] = [
+pub const DETAILS: [Detail; 6] = [
     Detail { user: 4_000, assistant: 1_500, prose: 1_500, call: 600, output: 500, error: 1_200 },
     Detail { user: 3_000, assistant: 1_000, prose: 1_000, call: 300, output: 200, error: 600 },
     Detail { user: 2_000, assistant: 600, prose: 600, call: 200, output: 0, error: 400 },
@@ -78,11 +78,11 @@ pub(crate) const DETAILS: [Detail; 6] = [
 ];
 
 /// Tried first for a graded pass. Its lessons are the choices in its answer, and the records that led to them.
-pub(crate) const PASSED_DETAIL: Detail =
+pub const PASSED_DETAIL: Detail =
     Detail { user: 6_000, assistant: 6_000, prose: 6_000, call: 2_000, output: 3_000, error: 3_000 };
 
 /// Tried first for a corrected run. The reason for the right answer is often in an output that showed no error.
-pub(crate) fn corrected_details() -> [Detail; 7] {
+pub fn corrected_details() -> [Detail; 7] {
     [16_000, 10_000, 7_000, 5_000, 3_000, 2_000, 1_200].map(|output| Detail {
         user: output.max(DETAILS[0].user),
         assistant: output.max(DETAILS[0].assistant),

@@ -9,7 +9,7 @@ use super::{
 };
 
 /// A shorter text is easier to read than a reference to it.
-pub(crate) const MIN_SHARED_BYTES: usize = 80;
+pub const MIN_SHARED_BYTES: usize = 80;
 
 /// One labelled text. Empty if `detail` shows nothing of it.
 fn message(voice: Voice, text: &str, detail: &Detail) -> String {
@@ -32,7 +32,7 @@ impl Transcript {
 }
 
 /// Renders the runs of one section of a prompt. A long text is shown once, and its repeats refer to it.
-pub(crate) struct Section<'a> {
+pub struct Section<'a> {
     detail: &'a Detail,
     first_places: BTreeMap<&'a str, String>,
     /// A shorter text's label does not say where it stands.
@@ -72,7 +72,7 @@ mod tests {
     use folklore_store::run::Step;
 
     use super::*;
-    use crate::learning::render::DETAILS;
+    use crate::DETAILS;
 
     fn lookup(task: &str, result: &str) -> Transcript {
         let step = Step { action: "read_policy {}".into(), observation: result.into(), ..Step::default() };

@@ -3,32 +3,24 @@
 //! Every line of a run begins with `> `, so that it cannot pose as an instruction. A mode chooses a layout, numbered
 //! [`steps`], labelled [`messages`] or [`turns`], and shortens its runs until a [`PromptBudget`] holds the result.
 
-pub(super) mod breaks;
-mod detail;
-mod messages;
-mod quote;
+pub(crate) mod breaks;
+pub(crate) mod detail;
+pub(crate) mod messages;
+pub(crate) mod quote;
 mod results;
 mod steps;
-mod transcript;
-mod turns;
+pub(crate) mod transcript;
+pub(crate) mod turns;
 
 pub(crate) use self::{
-    detail::{DETAILS, Detail, PASSED_DETAIL, corrected_details},
-    messages::{MIN_SHARED_BYTES, Section},
-    quote::{WHOLE, shortened},
-    steps::{Excerpt, StepNumber},
-    transcript::{Transcript, Voice},
-    turns::{TurnLimits, TurnWriter, Turns},
-};
-pub use self::{
-    quote::{QUOTE, quoted},
-    steps::run,
+    quote::{QUOTE, WHOLE, quoted},
+    steps::{Excerpt, StepNumber, run},
 };
 use folklore_models::chat::Prompt;
 
 /// The room for one prompt.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct PromptBudget {
+pub struct PromptBudget {
     /// For its runs and lessons, from `induction.prompt_bytes`.
     pub bytes: usize,
     /// For all of it, from the model's context window.

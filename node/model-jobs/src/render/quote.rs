@@ -6,7 +6,7 @@ use super::breaks::{is_unspaced, word_end, word_start};
 pub const QUOTE: &str = "> ";
 
 /// The size limit under which nothing is left out.
-pub(crate) const WHOLE: usize = usize::MAX;
+pub const WHOLE: usize = usize::MAX;
 
 /// Prefixes each line with [`QUOTE`]. If the text exceeds `max` bytes, a marker replaces its middle.
 #[must_use]
@@ -47,7 +47,7 @@ fn start_of_tail(text: &str, mut at: usize) -> usize {
 }
 
 /// Both ends of a text, in about `limit` bytes. No word is split, because half a secret is not recognised as one.
-pub(crate) fn shortened(text: &str, limit: usize) -> String {
+pub fn shortened(text: &str, limit: usize) -> String {
     const GAP: &str = " […] ";
     if text.len() <= limit {
         return text.to_owned();

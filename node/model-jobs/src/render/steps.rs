@@ -74,7 +74,7 @@ impl Excerpt {
 
 /// Renders a run in `max` bytes, unless its first and last step alone need more. `number` names it in the prompt.
 #[must_use]
-pub fn run(run: &Run, number: usize, max: usize) -> String {
+pub(crate) fn run(run: &Run, number: usize, max: usize) -> String {
     let mut excerpt = Excerpt::default();
     excerpt.push_run(run, number, max);
     excerpt.text

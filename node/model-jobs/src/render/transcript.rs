@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 
 use folklore_fixes::ErrorSignature;
 use folklore_formats::page;
+use folklore_scripts::is_inner;
 use folklore_store::run::Step;
 use serde::{Deserialize, Serialize};
 
 use super::quote::shortened;
-use crate::{learning::obstacle::is_bare_message, scripts::inner_steps::is_inner};
+use crate::obstacle::is_bare_message;
 
 /// The bytes of a prompt that one step needs to stay readable.
 const STEP_BYTES: usize = 300;
@@ -17,7 +18,7 @@ const MAX_REQUEST_PROMPTS: usize = 3;
 
 /// Consecutive steps of a conversation. A step's `think` has what the assistant said before it.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(crate) struct Transcript {
+pub struct Transcript {
     /// The first prompt.
     pub task: String,
     /// The number of steps before these.
@@ -30,7 +31,7 @@ pub(crate) struct Transcript {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Voice {
+pub enum Voice {
     User,
     Assistant,
     /// What an assistant with tools says before its last words.

@@ -4,7 +4,9 @@
 
 use std::collections::HashSet;
 
+use folklore_api::SCRIPT_TOOL;
 use folklore_fixes::failure;
+use folklore_scripts::is_inner;
 use folklore_store::run::Step;
 use serde_json::Value;
 
@@ -13,7 +15,6 @@ use super::{
     results::{self, Parts, Reading, Shown},
     transcript::Transcript,
 };
-use crate::scripts::{SCRIPT_TOOL, inner_steps::is_inner};
 
 const TASK_BYTES: usize = 1_500;
 /// In a close reading, for the task and for each message.
@@ -28,7 +29,7 @@ const OUTLINE_STEPS: usize = 12;
 
 /// How much of a run is shown.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct TurnLimits {
+pub struct TurnLimits {
     /// For the new parts of one result. The limits on other texts follow from it.
     pub result_bytes: usize,
     /// A longer run loses its middle, and so does a script with more calls.
@@ -48,7 +49,7 @@ struct PreparedStep<'t> {
 }
 
 /// A run that can be rendered at any size.
-pub(crate) struct Turns<'t> {
+pub struct Turns<'t> {
     task: &'t str,
     steps: Vec<PreparedStep<'t>>,
     reading: Reading,
@@ -58,7 +59,7 @@ pub(crate) struct Turns<'t> {
 
 /// Renders runs one after another, and remembers what it has shown of their results.
 #[derive(Clone, Default)]
-pub(crate) struct TurnWriter {
+pub struct TurnWriter {
     shown: Shown,
     /// The room that a message of the present run has at least.
     message_bytes: usize,

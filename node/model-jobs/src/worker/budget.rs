@@ -13,9 +13,9 @@ use folklore_protocol::canonical;
 use serde::{Deserialize, Serialize};
 
 /// The store setting that holds the usage.
-pub const SETTING: &str = "induction-spent";
+pub(crate) const SETTING: &str = "induction-spent";
 /// The most imports that can have their own limit at once. All are saved with each job's result.
-pub const MAX_IMPORTS: usize = 16;
+pub(crate) const MAX_IMPORTS: usize = 16;
 /// The saved usage has five numbers for the hour and five for each import, of at most nine bytes each.
 const MAX_SAVED_BYTES: usize = 64 * (MAX_IMPORTS + 1);
 /// One part in this many of the hourly limit is kept for corrections.
@@ -83,7 +83,7 @@ pub(crate) enum Purpose {
 
 /// The budget of an hour, and those of imports.
 #[derive(Debug)]
-pub struct Budget {
+pub(crate) struct Budget {
     hour: Account,
     /// The part of `hour` that other environments than production have.
     outside: Account,

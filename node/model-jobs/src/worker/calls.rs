@@ -2,24 +2,19 @@
 
 use std::time::Duration;
 
+use folklore_config::induction::{DEFAULT_TIMEOUT_S, SELF_HOSTED_TIMEOUT_S};
+use folklore_formats::usage::{TokenUsage, UsageByModel};
 use folklore_models::{
     Cause,
     call::{CallError, Patience},
     chat::{ChatModel, MAX_ANSWER_TOKENS, Prompt, Reply, Schemas, estimate_tokens},
     headless::{ClientError, ClientModel},
 };
+use folklore_stats::{AgentKey, Billed, WriterCall};
 use folklore_store::storage::jobs::JobId;
 
 use super::{Induction, budget::Purpose, model::Model, work::Work};
-use crate::{
-    api::{TokenUsage, UsageByModel},
-    config::induction::{DEFAULT_TIMEOUT_S, SELF_HOSTED_TIMEOUT_S},
-    learning::render::PromptBudget,
-    stats::{
-        agents::AgentKey,
-        usage::{Billed, WriterCall},
-    },
-};
+use crate::render::PromptBudget;
 
 /// The statuses with which a proxy stops waiting for the model. 524 is Cloudflare's.
 const PROXY_TIMEOUTS: [u16; 3] = [408, 504, 524];
@@ -27,7 +22,7 @@ const PROXY_TIMEOUTS: [u16; 3] = [408, 504, 524];
 const MIN_ROOM_AFTER_TIMEOUT: u64 = 2_048;
 
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum ModelError {
+pub enum ModelError {
     #[error("the model budget is exhausted")]
     OverBudget,
     #[error(transparent)]
@@ -52,7 +47,7 @@ pub(crate) enum ModelError {
 }
 
 impl ModelError {
-    pub fn cause(&self) -> Option<Cause> {
+    pub(crate) fn cause(&self) -> Option<Cause> {
         match self {
             Self::Call(error) => error.cause(),
             Self::Client(ClientError::Failed { message, .. }) => Cause::of(message),
@@ -85,14 +80,14 @@ impl Attempt {
     }
 }
 
-pub(crate) struct ModelCalls<'a> {
-    pub induction: &'a Induction,
+pub struct ModelCalls<'a> {
+    pub(crate) induction: &'a Induction,
     pub(super) model: &'a Model,
     pub work: &'a Work,
     /// `None` for a call outside the queue.
     pub(super) job: Option<JobId>,
     /// Whether the calls may use the part of the budget that is kept for corrections.
-    pub is_correction: bool,
+    pub(crate) is_correction: bool,
     /// The agent that the statistics charge with the calls.
     pub(super) agent: Option<AgentKey>,
 }
@@ -173,7 +168,7 @@ impl ModelCalls<'_> {
     }
 
     /// One call within the budget. `tokens` is the estimated size of the prompt and the replies.
-    pub async fn call(
+    pub(crate) async fn call(
         &self,
         prompt: &Prompt,
         schemas: &Schemas,
@@ -267,7 +262,7 @@ impl ModelCalls<'_> {
         }
     }
 
-    pub fn timeout(&self) -> Duration {
+    pub(crate) fn timeout(&self) -> Duration {
         let options = &self.induction.configured;
         let target = &self.work.target;
         Duration::from_secs(match options.timeout_s {

@@ -2,20 +2,20 @@
 
 use std::collections::VecDeque;
 
+use folklore_api::Ask;
 use folklore_protocol::Outcome;
 use folklore_store::storage::jobs::JobId;
 
 use super::work::Work;
-use crate::api::Ask;
 
 /// The store setting that holds a [`Compared`].
-pub const SETTING: &str = "induction-compared";
+pub(crate) const SETTING: &str = "induction-compared";
 /// Beyond this many keys the oldest are dropped, so a reimport would repeat their jobs.
 const MAX_REMEMBERED: usize = 4096;
 
 /// A bounded set of finished jobs, oldest first. Each is identified by an 8-byte hash.
 #[derive(Debug, Clone, Default)]
-pub struct Compared(VecDeque<[u8; 8]>);
+pub(crate) struct Compared(VecDeque<[u8; 8]>);
 
 /// Identifies a job in any import. The key includes the runs' outcomes, so relabelled runs are processed again.
 fn key(work: &Work, outcomes: &[Outcome]) -> [u8; 8] {

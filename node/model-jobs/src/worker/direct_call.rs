@@ -8,24 +8,24 @@ use super::{
     model::Model,
     work::InductionPlan,
 };
+use folklore_api::Ask;
 use folklore_models::{
     Cause,
     call::CallError,
     chat::{Prompt, Schemas},
     headless::ClientError,
 };
-
-use crate::{api::Ask, stats::usage::NO_BANK};
+use folklore_stats::usage::NO_BANK;
 
 #[derive(Clone, Copy, PartialEq)]
-pub(crate) enum Priority {
+pub enum Priority {
     /// Not while jobs are running, nor once half of the hour's budget is used. The other half is theirs.
     AfterJobs,
     BesideJobs,
 }
 
 #[derive(Debug)]
-pub(crate) enum QuestionError {
+pub enum QuestionError {
     /// The call must yield to jobs, or the hour's budget is used.
     Busy,
     /// The service failed, whatever the question.
@@ -35,7 +35,7 @@ pub(crate) enum QuestionError {
 }
 
 /// A client gets its temporary folders in `scratch`.
-pub(crate) async fn ask_directly(
+pub async fn ask_directly(
     induction: &Arc<Induction>,
     plan: &InductionPlan,
     scratch: PathBuf,

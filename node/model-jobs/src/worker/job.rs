@@ -2,6 +2,8 @@
 
 use std::path::PathBuf;
 
+use folklore_api::{ApiError, ApiResult};
+use folklore_stats::AgentKey;
 use folklore_store::storage::jobs::{Job, JobId};
 use futures::future::BoxFuture;
 
@@ -9,13 +11,9 @@ use super::{
     calls::{ModelCalls, ModelError},
     work::Work,
 };
-use crate::{
-    api::{ApiError, ApiResult},
-    stats::agents::AgentKey,
-};
 
 /// A job whose runs are chosen. The worker has it ask the model, and then commit.
-pub(crate) trait LoadedJob: Send + Sync {
+pub trait LoadedJob: Send + Sync {
     /// False if the job has become pointless, so that it only needs its commit.
     fn has_question(&self) -> bool;
 
@@ -46,7 +44,7 @@ pub(crate) trait LoadedJob: Send + Sync {
 
 /// A job's next state after its commit.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Completion {
+pub enum Completion {
     Done,
     /// What the model has read has changed, or there is more to read, so the job runs again.
     Requeue,
@@ -54,7 +52,7 @@ pub(crate) enum Completion {
     Fail(String),
 }
 
-pub(crate) enum JobLoadError {
+pub enum JobLoadError {
     /// The job waits for runs that another node has.
     RunsUnavailable(String),
     Failed(String),
@@ -67,7 +65,7 @@ impl From<ApiError> for JobLoadError {
 }
 
 /// Gives the worker its jobs' contents.
-pub(crate) trait JobLoader: Send + Sync + 'static {
+pub trait JobLoader: Send + Sync + 'static {
     fn load(&self, job: &Job, work: &Work) -> impl Future<Output = Result<Box<dyn LoadedJob>, JobLoadError>> + Send;
 
     /// A private folder for temporary files, which is emptied after a crash.

@@ -7,19 +7,19 @@
 //! Output is committed atomically with the job's removal. If that commit fails, only the commit is retried, so no
 //! answer is paid for twice. [`budget`] limits usage per hour and per import.
 
-pub mod budget;
-mod calls;
-pub mod compared;
-mod direct_call;
-mod job;
+pub(crate) mod budget;
+pub(crate) mod calls;
+pub(crate) mod compared;
+pub(crate) mod direct_call;
+pub(crate) mod job;
 mod model;
-mod question;
+pub(crate) mod question;
 mod reassignment;
-mod scheduler;
+pub(crate) mod scheduler;
 mod shedding;
 mod slots;
 mod small_context;
-mod work;
+pub(crate) mod work;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -27,8 +27,14 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_api::{Ask, TimeMs};
+use folklore_config::{
+    InductionOptions, Target, Tuning,
+    induction::{DEFAULT_CALLS_AN_HOUR, DEFAULT_TOKENS_AN_HOUR},
+};
 use folklore_models::chat::Manner;
 use folklore_protocol::{Outcome, RunDigest};
+use folklore_stats::{Meter, Usage, Used};
 use folklore_store::storage::{
     bank::Store,
     error::WriteError,
@@ -37,29 +43,12 @@ use folklore_store::storage::{
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
+pub(crate) use self::work::{InductionPlan, Work};
 use self::{
     budget::{Amount, Budget},
     compared::Compared,
     reassignment::Reassignment,
     small_context::SmallContext,
-};
-pub(crate) use self::{
-    calls::{ModelCalls, ModelError},
-    direct_call::{Priority, QuestionError, ask_directly},
-    job::{Completion, JobLoadError, JobLoader, LoadedJob},
-    question::{ModelQuestion, ask, clear_terms, damage_or_none, objections},
-    scheduler::run,
-    work::{CORRECTION_SUFFIX, FEEDBACK_SUFFIX, JobMaterial, SAMPLE_SUFFIX},
-};
-pub use self::{
-    question::objection,
-    work::{InductionPlan, Work},
-};
-use crate::{
-    api::{Ask, TimeMs},
-    config::induction::{DEFAULT_CALLS_AN_HOUR, DEFAULT_TOKENS_AN_HOUR, InductionOptions, Target, Tuning},
-    stats::metrics::induction::{Meter, Used},
-    stats::usage::Usage,
 };
 
 /// Services whose API dialect is cached.
@@ -185,29 +174,29 @@ impl Induction {
         }
     }
 
-    pub(crate) fn with_tuning(self, tuning: Tuning) -> Self {
+    pub fn with_tuning(self, tuning: Tuning) -> Self {
         Self { tuning, ..self }
     }
 
     /// Counts the model's calls in `usage`.
-    pub(crate) fn with_usage(self, usage: Arc<Usage>) -> Self {
+    pub fn with_usage(self, usage: Arc<Usage>) -> Self {
         Self { usage, ..self }
     }
 
     /// Names the daemon's servers and keys that the configured client does not get, if there are any.
-    pub(crate) fn withheld_from_client(&self) -> Option<String> {
+    pub fn withheld_from_client(&self) -> Option<String> {
         let target = self.configured.target().ok()?;
         let notice = self.tuning.client(&target, std::path::PathBuf::new())?.withheld_notice()?;
         Some(format!("{} uses its own login and settings: {notice}", target.name()))
     }
 
     /// How long an unanswered episode is left to its agent. `None` if reflection is off.
-    pub(crate) fn reflection_wait(&self) -> Option<Duration> {
+    pub fn reflection_wait(&self) -> Option<Duration> {
         self.tuning.episode_wait(&self.configured)
     }
 
     /// The model that judges incoming lessons, if there is one.
-    pub(crate) fn screening_plan(&self) -> Option<InductionPlan> {
+    pub fn screening_plan(&self) -> Option<InductionPlan> {
         if self.tuning.screen == Some(false) {
             return None;
         }
@@ -215,25 +204,25 @@ impl Induction {
     }
 
     /// Why incoming lessons wait for the model's verdict, if they do.
-    pub(crate) fn screening_pause(&self) -> Option<String> {
+    pub fn screening_pause(&self) -> Option<String> {
         self.state().screening_pause.clone()
     }
 
-    pub(crate) fn set_screening_pause(&self, cause: Option<String>) {
+    pub fn set_screening_pause(&self, cause: Option<String>) {
         self.state().screening_pause = cause;
     }
 
     /// Why held lessons get no verdict from the model, if some do not.
-    pub(crate) fn verdict_pause(&self) -> Option<String> {
+    pub fn verdict_pause(&self) -> Option<String> {
         self.state().verdict_pause.clone()
     }
 
-    pub(crate) fn set_verdict_pause(&self, cause: Option<String>) {
+    pub fn set_verdict_pause(&self, cause: Option<String>) {
         self.state().verdict_pause = cause;
     }
 
     /// Whether calls outside the queue must wait for the next hour. The other half of the budget is for jobs.
-    pub(crate) fn is_budget_half_used(&self) -> bool {
+    pub fn is_budget_half_used(&self) -> bool {
         let (used, limit) = self.state().budget.of_hour();
         used.calls * 2 >= limit.calls || used.tokens * 2 >= limit.tokens
     }
@@ -243,26 +232,26 @@ impl Induction {
         self.configured.calls_an_hour.is_some() || self.configured.tokens_an_hour.is_some()
     }
 
-    pub(crate) fn has_wide_window(&self) -> bool {
+    pub fn has_wide_window(&self) -> bool {
         self.tuning.has_wide_window()
     }
 
-    pub(crate) fn has_playbooks(&self) -> bool {
+    pub fn has_playbooks(&self) -> bool {
         self.tuning.has_playbooks()
     }
 
     /// The value of `induction.playbook`.
-    pub(crate) fn playbook_setting(&self) -> Option<bool> {
+    pub fn playbook_setting(&self) -> Option<bool> {
         self.tuning.playbook
     }
 
     /// The tokens that `induction.context_tokens` leaves for a prompt to a model.
-    pub(crate) fn prompt_room(&self, target: &Target) -> Option<u64> {
+    pub fn prompt_room(&self, target: &Target) -> Option<u64> {
         self.tuning.context_tokens(target).map(calls::room_in_window)
     }
 
     /// The value of `induction.window`.
-    pub(crate) fn window_setting(&self) -> Option<usize> {
+    pub fn window_setting(&self) -> Option<usize> {
         self.tuning.window
     }
 
@@ -285,7 +274,7 @@ impl Induction {
     }
 
     /// Why the latest call has failed, or why a service cannot be called at all.
-    pub(crate) fn failure(&self) -> Option<String> {
+    pub fn failure(&self) -> Option<String> {
         let state = self.state();
         let now = Instant::now();
         let mut backoffs = state.backoffs.iter();
@@ -429,7 +418,7 @@ impl Induction {
     ///
     /// # Errors
     /// If the write fails; a restart then forgets the unsaved usage.
-    pub fn keep_spending(&self) -> Result<(), WriteError> {
+    pub(crate) fn keep_spending(&self) -> Result<(), WriteError> {
         let (name, value) = self.spending();
         self.store.set_setting(&name, &value)
     }

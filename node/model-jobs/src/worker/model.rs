@@ -3,9 +3,8 @@
 use std::{path::PathBuf, time::Duration};
 
 use super::Induction;
+use folklore_config::Target;
 use folklore_models::{chat::ChatModel, headless::ClientModel};
-
-use crate::config::induction::Target;
 
 pub(super) enum Model {
     Api(Box<ChatModel>),

@@ -4,15 +4,13 @@
 mod tests;
 
 use super::calls::{ModelCalls, ModelError};
+use folklore_api::ApiResult;
 use folklore_models::chat::{Prompt, Reply, Schemas};
 
-use crate::{
-    api::ApiResult,
-    learning::render::{PromptBudget, quoted},
-};
+use crate::render::{PromptBudget, quoted};
 
 /// What a mode supplies for one exchange with the model.
-pub(crate) trait ModelQuestion: Send + Sync {
+pub trait ModelQuestion: Send + Sync {
     /// The usable parts of an answer, and what is wrong with the others.
     type Checked: Send + Sync;
     const MAX_OBJECTIONS: usize = 1;
@@ -42,7 +40,7 @@ pub(crate) trait ModelQuestion: Send + Sync {
 }
 
 /// Sends a question's prompt, with the model's earlier answer and the objection to it, if any.
-pub(crate) trait Respondent: Sync {
+pub trait Respondent: Sync {
     fn send(
         &self,
         question: &mut impl ModelQuestion,
@@ -57,7 +55,7 @@ impl Respondent for ModelCalls<'_> {
 }
 
 /// Returns the best of the model's answers. It may still be unusable.
-pub(crate) async fn ask<Q: ModelQuestion>(model: &impl Respondent, question: &mut Q) -> Result<Q::Checked, ModelError> {
+pub async fn ask<Q: ModelQuestion>(model: &impl Respondent, question: &mut Q) -> Result<Q::Checked, ModelError> {
     let mut answer = model.send(question, &[]).await?;
     let mut checked = question.check(&answer);
     question.examine(&mut checked).await;
@@ -79,7 +77,7 @@ pub(crate) async fn ask<Q: ModelQuestion>(model: &impl Respondent, question: &mu
 
 /// What redaction would take from an answer's lessons. A failed check costs only the objection, because the commit
 /// checks again.
-pub(crate) fn damage_or_none<T>(damaged: ApiResult<Vec<T>>) -> Vec<T> {
+pub fn damage_or_none<T>(damaged: ApiResult<Vec<T>>) -> Vec<T> {
     damaged
         .inspect_err(|error| tracing::warn!(%error, "cannot check what redaction takes from a lesson"))
         .unwrap_or_default()
@@ -97,7 +95,7 @@ pub fn objection(problems: &[String]) -> String {
 }
 
 /// The objection to an answer's `problems`, and to its lessons that redaction would leave as `damaged`.
-pub(crate) fn objections(problems: &[String], damaged: &[String]) -> String {
+pub fn objections(problems: &[String], damaged: &[String]) -> String {
     let mut parts = Vec::new();
     if !problems.is_empty() {
         parts.push(objection(problems));
@@ -116,7 +114,7 @@ const DO_WITHOUT: &str = "Redaction removes what may be a secret or a customer's
     any agent gets it.";
 
 /// Follows [`DO_WITHOUT`] for a model that may clear a word.
-pub(crate) fn clear_terms(words: &[&String]) -> String {
+pub fn clear_terms(words: &[&String]) -> String {
     format!(
         " A word that you add to \"terms\" needs no review. Decide about each of these, which may be parts of words: {}. \
          Copy it to \"terms\" as it stands here, unless it identifies a person or a customer. If it was under \"terms\" \

@@ -6,11 +6,11 @@
 
 use std::collections::BTreeMap;
 
+use folklore_config::Target;
 use folklore_store::storage::jobs::Job;
 use serde::{Deserialize, Serialize};
 
 use super::{Induction, work::Work};
-use crate::config::induction::Target;
 
 const SETTING: &str = "induction:model";
 
@@ -31,7 +31,7 @@ impl Reassignment {
 impl Induction {
     /// Call this once, before jobs are queued or taken. Earlier releases did not record the configured model, so in
     /// their homes `had_configured_model` must identify some of its jobs.
-    pub(crate) fn reassign_jobs(&self, had_configured_model: impl Fn(&Job) -> bool) {
+    pub fn reassign_jobs(&self, had_configured_model: impl Fn(&Job) -> bool) {
         let stored = self.store.setting(SETTING).and_then(|bytes| serde_json::from_slice::<Reassignment>(&bytes).ok());
         let last_model = stored.as_ref().map(|it| it.current.clone());
         let Some(current) = self.configured.target().ok().or(last_model) else { return };
@@ -60,7 +60,7 @@ impl Induction {
     }
 
     /// Decodes a job, with the model that will run it.
-    pub(crate) fn work_of(&self, job: &Job) -> Result<Work, String> {
+    pub fn work_of(&self, job: &Job) -> Result<Work, String> {
         let mut work = Work::from_bytes(&job.work)?;
         if let Some(reassignment) = self.reassignment.get()
             && reassignment.covers(job, &work.target)

@@ -6,6 +6,9 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_api::ApiResult;
+use folklore_banks::BlockingPool;
+use folklore_config::{MAX_CONCURRENCY, induction::DEFAULT_CALLS_AN_HOUR};
 use folklore_models::{
     Cause,
     call::{CallError, half_random},
@@ -23,11 +26,6 @@ use super::{
     model::Model,
     slots::Slots,
     work::Work,
-};
-use crate::{
-    api::ApiResult,
-    banks::blocking::BlockingPool,
-    config::induction::{DEFAULT_CALLS_AN_HOUR, MAX_CONCURRENCY},
 };
 
 /// Backoff range for a failing service, and for a job whose remote runs are unavailable.
@@ -67,12 +65,7 @@ enum Deferred {
 }
 
 /// Processes the queue until `stop` is cancelled. Interrupted jobs stay queued.
-pub(crate) async fn run(
-    induction: Arc<Induction>,
-    loader: impl JobLoader,
-    pool: BlockingPool,
-    stop: CancellationToken,
-) {
+pub async fn run(induction: Arc<Induction>, loader: impl JobLoader, pool: BlockingPool, stop: CancellationToken) {
     let scheduler =
         Arc::new(Scheduler { induction, loader, pool, slots: Mutex::default(), bulk_slot_freed: Notify::new() });
     let mut running = JoinSet::new();

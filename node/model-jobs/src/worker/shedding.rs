@@ -2,10 +2,10 @@
 //!
 //! The jobs of other environments than production have a part of the queue, and make room only among themselves.
 
+use folklore_api::{Incidents, TimeMs};
 use folklore_store::storage::jobs::{Jobs, MAX_JOBS, QueueError, Queued};
 
 use super::{Induction, work::Work};
-use crate::api::{Incidents, TimeMs};
 
 /// The store setting that holds the count of dropped jobs.
 const SETTING: &str = "induction-dropped";
@@ -15,7 +15,7 @@ const MAX_JOBS_OUTSIDE_PRODUCTION: usize = MAX_JOBS / 4;
 
 impl Induction {
     /// Like [`Jobs::queue`], but a full queue drops as many routine jobs as there are new ones.
-    pub(crate) fn queue_making_room(&self, works: Vec<Vec<u8>>, now_ms: u64) -> Result<Queued, QueueError> {
+    pub fn queue_making_room(&self, works: Vec<Vec<u8>>, now_ms: u64) -> Result<Queued, QueueError> {
         let are_corrections = works.iter().all(|work| Work::is_correction(work));
         let queue = if are_corrections { Jobs::queue_urgent } else { Jobs::queue };
         // The caller keeps these until there is room.
@@ -38,7 +38,7 @@ impl Induction {
     }
 
     /// The routine jobs that a full queue has dropped or refused.
-    pub(crate) fn dropped_jobs(&self) -> Incidents {
+    pub fn dropped_jobs(&self) -> Incidents {
         let saved = self.store.setting(SETTING).and_then(|bytes| serde_json::from_slice::<Incidents>(&bytes).ok());
         let is_recent = |latest: TimeMs| TimeMs::now().0.saturating_sub(latest.0) < COUNT_EXPIRY_MS;
         saved.filter(|it| it.latest.is_some_and(is_recent)).unwrap_or_default()
@@ -91,6 +91,8 @@ impl Induction {
 
 #[cfg(test)]
 mod tests {
+    use folklore_api::Ask;
+    use folklore_config::InductionOptions;
     use folklore_protocol::BankId;
     use folklore_store::storage::{
         bank::{OpenOptions, Store},
@@ -98,11 +100,7 @@ mod tests {
     };
 
     use super::*;
-    use crate::{
-        api::Ask,
-        config::induction::InductionOptions,
-        learning::worker::{InductionPlan, JobMaterial},
-    };
+    use crate::{JobMaterial, worker::InductionPlan};
 
     fn reflection_job(id: &str) -> Vec<u8> {
         let options = InductionOptions { model: Some("writer".into()), ..InductionOptions::default() };

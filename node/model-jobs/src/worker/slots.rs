@@ -5,9 +5,8 @@ use std::{
     time::Duration,
 };
 
+use folklore_config::{MAX_CONCURRENCY, Target, Tuning};
 use folklore_store::storage::jobs::{JobId, MAX_JOBS};
-
-use crate::config::induction::{MAX_CONCURRENCY, Target, Tuning};
 
 /// Servers whose bulk concurrency is remembered.
 const MAX_SERVERS: usize = 64;

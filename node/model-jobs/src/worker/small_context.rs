@@ -33,7 +33,7 @@ impl ModelCalls<'_> {
 
 impl Induction {
     /// What a small context costs, with the remedy.
-    pub(crate) fn small_context(&self) -> Option<String> {
+    pub fn small_context(&self) -> Option<String> {
         let SmallContext { tokens, sent_runs, wanted_runs } = self.state().small_context?;
         let size = tokens.map(|tokens| format!(" of {tokens} tokens")).unwrap_or_default();
         let advised = ADVISED_CONTEXT_TOKENS.max(tokens.unwrap_or_default().saturating_mul(2));

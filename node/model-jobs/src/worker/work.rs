@@ -1,13 +1,10 @@
 //! What a job in the queue says: the model to ask, and the runs or the input that it reads.
 
+use folklore_api::Ask;
+use folklore_config::{InductionOptions, Target, induction as config};
 use folklore_protocol::{BankId, RunDigest, canonical};
 use folklore_store::storage::jobs::MAX_WORK_BYTES;
 use serde::{Deserialize, Serialize};
-
-use crate::{
-    api::Ask,
-    config::induction::{self as config, InductionOptions, Target},
-};
 
 /// Tells an input's id from an episode's in a job.
 const INPUT_PREFIX: &str = "digest:";
@@ -16,15 +13,15 @@ const REPLIES_PREFIX: &str = "replies:";
 /// Begins the bytes of a job about runs outside production. Other jobs begin with their bank's id, which is a hash.
 const OUTSIDE_PREFIX: &[u8] = b"outside production:";
 /// Ends the id of an input that has a correction.
-pub(crate) const CORRECTION_SUFFIX: &str = "-correction";
+pub const CORRECTION_SUFFIX: &str = "-correction";
 /// Ends the id of an input that has other feedback, such as a failure. Its job is not urgent, but is never shed.
-pub(crate) const FEEDBACK_SUFFIX: &str = "-feedback";
+pub const FEEDBACK_SUFFIX: &str = "-feedback";
 /// Ends the id of the input of a routine run that is in the sample.
-pub(crate) const SAMPLE_SUFFIX: &str = "-sample";
+pub const SAMPLE_SUFFIX: &str = "-sample";
 
 /// What a job reads in place of finished runs.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum JobMaterial {
+pub enum JobMaterial {
     /// The id of a reflection's input.
     Input(String),
     /// Only queues that an earlier release wrote contain these.
@@ -35,7 +32,7 @@ pub(crate) enum JobMaterial {
 
 impl JobMaterial {
     /// Equal for the inputs of one project, and for all batches of replies.
-    pub fn project(&self) -> &str {
+    pub(crate) fn project(&self) -> &str {
         match self {
             Self::Input(id) | Self::Episode(id) => id.split('-').next().unwrap_or_default(),
             Self::Replies(_) => REPLIES_PREFIX,
@@ -88,7 +85,7 @@ impl Work {
     }
 
     /// The bytes of a job that reflects on `subject` instead of runs.
-    pub(crate) fn to_bytes_about(&self, subject: &JobMaterial) -> Vec<u8> {
+    pub fn to_bytes_about(&self, subject: &JobMaterial) -> Vec<u8> {
         let name = match subject {
             JobMaterial::Input(id) => format!("{INPUT_PREFIX}{id}"),
             JobMaterial::Episode(id) => id.clone(),
@@ -98,7 +95,7 @@ impl Work {
     }
 
     /// What a job reflects on. `None` for a job about runs.
-    pub(crate) fn subject(bytes: &[u8]) -> Option<JobMaterial> {
+    pub fn subject(bytes: &[u8]) -> Option<JobMaterial> {
         let (_, name) = Self::with_subject(bytes)?;
         if let Some(batch) = name.strip_prefix(REPLIES_PREFIX) {
             return Some(JobMaterial::Replies(batch.into()));
@@ -110,7 +107,7 @@ impl Work {
     }
 
     /// Whether a job reads a correction. Its subject is encoded last, so most jobs need not be decoded.
-    pub(crate) fn is_correction(bytes: &[u8]) -> bool {
+    pub fn is_correction(bytes: &[u8]) -> bool {
         bytes.ends_with(CORRECTION_SUFFIX.as_bytes()) && Self::subject(bytes).is_some()
     }
 

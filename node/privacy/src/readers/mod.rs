@@ -3,24 +3,23 @@
 //! A lesson records its source in tags: its project's, a fork's own name as a second one, and [`PRIVATE_TAG`].
 //! See "Who may read a lesson" in `docs/concepts/security.md`.
 
-pub(crate) mod public;
+pub mod public;
 
 use std::fmt;
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::LessonDraft;
-
-use super::personal::{PERSONAL_TAG, is_personal};
-use crate::workspace::{notes, project::Project};
+use folklore_scope::personal::{PERSONAL_TAG, is_personal};
+use folklore_workspace::{Project, notes};
 
 /// Marks a lesson or run that stays on its node. It is stored in signed lessons, so its spelling is fixed.
-pub(crate) const PRIVATE_TAG: &str = "origin:private";
+pub const PRIVATE_TAG: &str = "origin:private";
 /// The only sign of a personal note that earlier releases stored.
 const PERSONAL_FILE_TAG: &str = "from:CLAUDE.local.md";
 
 /// Where a lesson or a run came from.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum LessonSource {
+pub enum LessonSource {
     /// A personal lesson or note, an excluded folder, or a conversation that worked in several projects.
     Private,
     /// The project with these tags, the main one first. A fork has the original's main tag, and then its own.
@@ -31,7 +30,7 @@ pub(crate) enum LessonSource {
 
 /// Who reads a bank.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Readers {
+pub enum Readers {
     ThisNode,
     /// Whoever can read the repositories of the projects with these tags.
     Team(Vec<Vec<String>>),
@@ -43,7 +42,7 @@ pub(crate) enum Readers {
 
 /// Why a lesson is kept from a bank. Displays as a source.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Withheld {
+pub enum Withheld {
     Private,
     OtherProject,
 }
@@ -106,7 +105,7 @@ impl LessonSource {
 }
 
 /// The tags among a run's that its lessons need to record their source.
-pub(crate) fn inherited_tags(run_tags: &[String]) -> impl Iterator<Item = &String> {
+pub fn inherited_tags(run_tags: &[String]) -> impl Iterator<Item = &String> {
     let projects = run_tags.projects().take(2);
     projects.chain(run_tags.iter().find(|tag| *tag == PRIVATE_TAG))
 }

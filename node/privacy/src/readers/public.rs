@@ -1,14 +1,12 @@
 //! What a lesson loses on its way into a public bank: the names of its project.
 
+use folklore_api::SHELL_AGENT;
 use folklore_fixes::tags::{NEEDS_PREFIX, PROJECT_PREFIX, Tags};
 use folklore_protocol::{Evidence, LessonDraft};
+use folklore_scope::package_of;
 use regex::{Captures, Match, Regex, RegexBuilder};
 
-use crate::{
-    api::SHELL_AGENT,
-    packages::package_of,
-    privacy::sanitize::{is_automatic, words::is_listed},
-};
+use crate::sanitize::{is_automatic, words::is_listed};
 
 const PLACEHOLDER: &str = "<project>";
 /// A shorter part of a project's name is too likely to mean something else.
@@ -18,7 +16,7 @@ const MIN_INFIX_CHARS: usize = 5;
 
 /// This node's part in a public bank.
 #[derive(Clone, Copy, PartialEq)]
-pub(crate) enum PublicRole {
+pub enum PublicRole {
     Curator,
     Contributor,
 }
@@ -36,7 +34,7 @@ impl PublicRole {
 }
 
 /// A lesson without the names of its tagged projects and of `project`, and without the tags of a project's files.
-pub(crate) fn without_project(mut draft: LessonDraft, project: Option<&str>) -> LessonDraft {
+pub fn without_project(mut draft: LessonDraft, project: Option<&str>) -> LessonDraft {
     let tagged = draft.tags.project_names();
     let projects: Vec<_> = tagged.chain(project).collect();
     if projects.is_empty() {

@@ -7,18 +7,18 @@ use folklore_store::run::clean;
 const NOTE: &str = "\n[invisible characters were removed]";
 
 /// Whether recording changes more of `text` than its line ends.
-pub(crate) fn would_change(text: &str) -> bool {
+pub fn would_change(text: &str) -> bool {
     clean(text) != text.replace("\r\n", "\n")
 }
 
-pub(crate) fn mark(text: &mut String) {
+pub fn mark(text: &mut String) {
     text.push_str(NOTE);
 }
 
-pub(crate) fn unmark(text: &mut String) {
+pub fn unmark(text: &mut String) {
     text.truncate(text.trim_end_matches(NOTE).len());
 }
 
-pub(crate) fn is_marked(text: &str) -> bool {
+pub fn is_marked(text: &str) -> bool {
     text.ends_with(NOTE.trim_start())
 }

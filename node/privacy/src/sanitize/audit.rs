@@ -17,15 +17,15 @@ use super::{
 pub(super) const TRACKED_TAG: &str = "tracked-value";
 
 /// Whether rules, a model or an agent made a lesson. What a person taught or imported was meant to be shared as it is.
-pub(crate) fn is_automatic(evidence: &Evidence) -> bool {
-    evidence.agent == crate::api::MCP_AGENT
+pub fn is_automatic(evidence: &Evidence) -> bool {
+    evidence.agent == folklore_api::MCP_AGENT
         || !["person", "imported", "exported"].contains(&evidence.induced_by.as_str())
 }
 
 /// The reason for each private value in a stored lesson.
 ///
 /// Values are withheld only from automatic lessons and from notes, so any other lesson has none to report.
-pub(crate) fn private_values_of(lesson: &LessonDraft, is_automatic_or_note: bool) -> Vec<PrivacyReason> {
+pub fn private_values_of(lesson: &LessonDraft, is_automatic_or_note: bool) -> Vec<PrivacyReason> {
     if lesson.class().is_routine() {
         return private_values_of(&routine::in_words(lesson), is_automatic_or_note);
     }

@@ -36,7 +36,7 @@ use super::{
 };
 
 /// The agent of the gateway's conversations and runs.
-pub(crate) const GATEWAY_AGENT: &str = "gateway";
+pub const GATEWAY_AGENT: &str = "gateway";
 /// The fewest digits of a private number. A shorter one may occur in advice by chance.
 const MIN_DIGITS: usize = 3;
 /// The most digits of a limit, a size or a port.
@@ -50,7 +50,7 @@ const JOINERS: [&str; 3] = [" ", "-", "_"];
 
 /// Whom an agent works for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Caller {
+pub enum Caller {
     /// The people who share its lessons.
     Team,
     /// Nothing shows a customer, so only the task's uncommon names count as a caller's data.

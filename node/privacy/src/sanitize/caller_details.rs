@@ -30,7 +30,7 @@ const MAX_FOLLOWING_SENTENCES: usize = 4;
 const MAX_FRAGMENT_WORDS: usize = 4;
 
 /// The places of the names and contact details of persons.
-pub(crate) fn personal_values(prompt: &str) -> Vec<Range<usize>> {
+pub fn personal_values(prompt: &str) -> Vec<Range<usize>> {
     let mut lexicon = Lexicon::default();
     let mut values = Vec::new();
     for field in identifying_fields(prompt) {
@@ -48,7 +48,7 @@ pub(crate) fn personal_values(prompt: &str) -> Vec<Range<usize>> {
 
 /// For each of the `sentences` that make up `prompt`, whether it may be about a caller whom all compared prompts have.
 /// `values` are the prompt's [`personal_values`], and `is_shared` says whether all those prompts have one.
-pub(crate) fn about_shared_caller(
+pub fn about_shared_caller(
     prompt: &str,
     sentences: &[&str],
     values: &[Range<usize>],

@@ -3,13 +3,12 @@
 use std::sync::LazyLock;
 
 use folklore_fixes::ToolKind;
+use folklore_workspace::tool_call;
 use regex::Regex;
 use serde_json::{Map, Value as Json};
 
-use crate::workspace::tool_call;
-
 /// Whether a call is a shell command or work on a file, and not a call of the application's own tools.
-pub(crate) fn is_local_work(action: &str) -> bool {
+pub fn is_local_work(action: &str) -> bool {
     !action.lines().all(|line| service_call(line).is_some()) && service_call(action).is_none() && !is_code(action)
 }
 

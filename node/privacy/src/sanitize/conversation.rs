@@ -39,14 +39,14 @@ use super::{
 const MAX_SIGNATURE_CHECKS: usize = 24;
 
 /// Redacts and masks a normalised prompt or message, and shortens it to about `limit` bytes.
-pub(crate) fn redact_prompt(text: &mut String, limit: Option<usize>) {
+pub fn redact_prompt(text: &mut String, limit: Option<usize>) {
     mark_credentials(text, &mut String::new());
     *text = redact_patterns(text, limit);
     mask_prompt(text);
 }
 
 /// Redacts and masks a normalised tool call and its output, and shortens each to about `limit` bytes.
-pub(crate) fn redact_step(action: &mut String, output: &mut String, limit: Option<usize>) {
+pub fn redact_step(action: &mut String, output: &mut String, limit: Option<usize>) {
     mark_passwords(&typed_passwords(action), action, output);
     mark_credentials(action, output);
     *action = redact_patterns(action, limit);
@@ -55,7 +55,7 @@ pub(crate) fn redact_step(action: &mut String, output: &mut String, limit: Optio
 }
 
 /// Redacts and shortens a name, such as that of a session. It identifies the conversation, so it loses only credentials.
-pub(crate) fn redact_name(name: &mut String) {
+pub fn redact_name(name: &mut String) {
     *name = shorten(&redact(name, Classes::CREDENTIAL).text, MAX_LINE_BYTES);
 }
 
@@ -128,13 +128,13 @@ fn mark_credential(value: &str, echoes: &mut BTreeMap<String, String>) -> Option
 }
 
 /// Masks a user's prompt, and returns why each value was masked.
-pub(crate) fn mask_prompt(text: &mut String) -> Vec<PrivacyReason> {
+pub fn mask_prompt(text: &mut String) -> Vec<PrivacyReason> {
     let spans = private_spans(text, Syntax::Prose);
     mask(text, &spans)
 }
 
 /// Like [`mask_prompt`], for a text whose bank is known.
-pub(crate) fn mask_message(text: &mut String, strictness: Strictness) {
+pub fn mask_message(text: &mut String, strictness: Strictness) {
     let mut spans = private_spans(text, Syntax::Prose);
     spans.retain(|span| strictness.removes(span.reason, span.value(text), text));
     if strictness == Strictness::Identifiers {
@@ -145,7 +145,7 @@ pub(crate) fn mask_message(text: &mut String, strictness: Strictness) {
 }
 
 /// Masks a tool call and its output, and returns why each value was masked.
-pub(crate) fn mask_step(action: &mut String, output: &mut String) -> Vec<PrivacyReason> {
+pub fn mask_step(action: &mut String, output: &mut String) -> Vec<PrivacyReason> {
     let given = private_spans(action, Syntax::Command);
     let shown = output_spans(output, action, &given);
     [mask(action, &given), mask(output, &shown)].concat()
@@ -226,7 +226,7 @@ fn mask(text: &mut String, spans: &[Span]) -> Vec<PrivacyReason> {
 }
 
 /// Puts back the values that an earlier error proposed, which masking a later step could not know to be harmless.
-pub(crate) fn restore_proposed(steps: &mut [Step]) {
+pub fn restore_proposed(steps: &mut [Step]) {
     let mut proposed = BTreeMap::<String, String>::new();
     for step in steps {
         for (marker, value) in &proposed {

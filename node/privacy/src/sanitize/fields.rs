@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use regex::Regex;
 
 use super::sentence::{MAX_NAME_WORDS, PERSONS};
-use crate::privacy::sanitize::{
+use crate::sanitize::{
     text::{MAX_VALUE_BYTES, head, quotation},
     words::{among, is_digits, pieces, segments},
 };

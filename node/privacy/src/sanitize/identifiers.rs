@@ -11,12 +11,12 @@
 
 mod caseless;
 mod full_names;
-mod memo;
+pub(crate) mod memo;
 mod page_labels;
 mod records;
 mod run_words;
 mod shared;
-mod short_ids;
+pub(crate) mod short_ids;
 mod side;
 #[cfg(test)]
 mod tests;

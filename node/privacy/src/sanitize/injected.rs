@@ -2,18 +2,18 @@
 
 use std::ops::Range;
 
-pub(crate) const BLOCK_START: &str = "BEGIN FOLKLORE";
+pub const BLOCK_START: &str = "BEGIN FOLKLORE";
 /// The start of a one-line request for a lesson.
-pub(crate) const REQUEST_START: &str = "Folklore asks";
+pub const REQUEST_START: &str = "Folklore asks";
 /// The start of the one-line invitation to teach, and of its reminder.
-pub(crate) const INVITATION_START: &str = "Folklore invites:";
+pub const INVITATION_START: &str = "Folklore invites:";
 /// The start of the line that takes back lessons which an agent was given.
-pub(crate) const RETRACTION_START: &str = "Folklore retracts:";
+pub const RETRACTION_START: &str = "Folklore retracts:";
 /// End markers of the prompt block and the compact block, longest first.
 const BLOCK_ENDS: [&str; 2] = ["END FOLKLORE EVIDENCE", "END FOLKLORE"];
 
 /// Removes the lesson blocks that Folklore put into a prompt, so that they are not learned as the agent's own work.
-pub(crate) fn strip_injected(text: &mut String) {
+pub fn strip_injected(text: &mut String) {
     if !text.contains("Folklore ") && !text.contains(BLOCK_START) {
         return;
     }

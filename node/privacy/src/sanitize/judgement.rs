@@ -15,7 +15,7 @@ const MAX_ENTRIES: usize = 1_024;
 
 /// Empty if the writer said nothing. All words are [folded](fold).
 #[derive(Debug, Default, Clone, PartialEq)]
-pub(crate) struct WordJudgement {
+pub struct WordJudgement {
     /// People's and customers' names, as the writer spells them.
     names: BTreeSet<String>,
     /// The words that identify no customer, in lower case.

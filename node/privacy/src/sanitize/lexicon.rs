@@ -13,7 +13,7 @@ use folklore_store::search::{
     index::tokens::tokenize,
 };
 
-use crate::privacy::sanitize::words::{is_digits, is_headword, is_listed, pieces};
+use crate::sanitize::words::{is_digits, is_headword, is_listed, pieces};
 
 /// Points in the embedder's space around which given names and surnames lie.
 const EXEMPLARS: &str = "john david peter michael kevin maria sarah anna emma jessica linda ahmed ali olga ivan hans \

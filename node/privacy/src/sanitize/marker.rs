@@ -41,7 +41,7 @@ impl Fingerprint {
 }
 
 /// The markers that may stand for `value`.
-pub(crate) fn markers_of(value: &str) -> [String; 2] {
+pub fn markers_of(value: &str) -> [String; 2] {
     let fingerprint = Fingerprint::of(value);
     [fingerprint.id_marker(), fingerprint.credential_marker()]
 }
@@ -56,7 +56,7 @@ pub(super) fn is_credential(text: &str) -> bool {
 }
 
 /// The markers in `text` of values that are no credentials.
-pub(crate) fn id_markers(text: &str) -> impl Iterator<Item = &str> {
+pub fn id_markers(text: &str) -> impl Iterator<Item = &str> {
     find(text).map(|range| &text[range]).filter(|marker| !is_credential(marker))
 }
 
@@ -66,7 +66,7 @@ pub(super) fn spans(text: &str) -> impl Iterator<Item = Span> {
 }
 
 /// The markers in `text`, including those that truncation has cut short.
-pub(crate) fn find(text: &str) -> impl Iterator<Item = Range<usize>> {
+pub fn find(text: &str) -> impl Iterator<Item = Range<usize>> {
     text.match_indices(WORD).filter_map(|(at, _)| {
         let rest = text[at + WORD.len()..].strip_prefix(['-', '_'])?;
         let digits = rest.bytes().take(DIGITS).take_while(u8::is_ascii_digit).count();

@@ -10,76 +10,59 @@
 //! The rules share their vocabulary. [`names`] has the words for credentials, [`shape`] says what a value looks like,
 //! [`words`] lists the ordinary words, [`terms`] knows others by their form, and [`text`] reads quotations and escapes.
 
-pub(crate) mod altered;
+pub mod altered;
 mod amounts;
-mod audit;
-mod caller;
-mod caller_details;
-mod calls;
+pub(crate) mod audit;
+pub(crate) mod caller;
+pub(crate) mod caller_details;
+pub(crate) mod calls;
 mod codes;
-mod conversation;
+pub(crate) mod conversation;
 mod correction;
 mod documentation;
 mod fields;
-mod identifiers;
-mod injected;
-mod judgement;
+pub(crate) mod identifiers;
+pub(crate) mod injected;
+pub(crate) mod judgement;
 mod labels;
 mod lexicon;
 mod lists;
-mod marker;
+pub(crate) mod marker;
 mod names;
 mod numbered_labels;
-mod operator;
-mod passages;
-mod passwords;
+pub(crate) mod operator;
+pub(crate) mod passages;
+pub(crate) mod passwords;
 mod personal_details;
 mod persons;
-pub(crate) mod placeholder;
-mod redactions;
-mod reference;
-mod render;
-pub(crate) mod routine;
+pub mod placeholder;
+pub(crate) mod redactions;
+pub(crate) mod reference;
+pub(crate) mod render;
+pub mod routine;
 mod scan;
 mod script;
 mod sentence;
 mod shape;
 mod sources;
-mod span;
+pub(crate) mod span;
 mod steps;
-mod strictness;
-mod supplied;
+pub(crate) mod strictness;
+pub(crate) mod supplied;
 mod terms;
 #[cfg(test)]
 mod tests;
 mod text;
 mod tool_form;
-mod tool_names;
+pub(crate) mod tool_names;
 mod usage;
 mod vocabulary;
 mod word_ranges;
 pub(crate) mod words;
 
-pub(crate) use folklore_formats::brief;
-
 pub(crate) use self::{
-    audit::{is_automatic, private_values_of},
+    audit::is_automatic,
     caller::{Caller, GATEWAY_AGENT},
-    caller_details::{about_shared_caller, personal_values},
     calls::{is_local_work, is_shell_command},
-    conversation::{mask_message, mask_prompt, mask_step, redact_name, redact_prompt, redact_step, restore_proposed},
-    identifiers::{RunMemo, ids_in_code},
-    injected::{BLOCK_START, INVITATION_START, REQUEST_START, RETRACTION_START, strip_injected},
-    judgement::WordJudgement,
-    marker::{find as find_markers, id_markers, markers_of},
-    operator::{Operator, PromptAndTools},
-    passages::redacted_passages,
-    passwords::{TypedPassword, is_masked_form, mark_passwords, mask_pending_script, typed_by_script},
-    redactions::{Redactions, SUPPLIED_VALUE, redact_run, redacted},
-    reference::{count_holes, resolve_references},
-    render::{replace_value, without_markers},
-    span::PrivacyReason,
     strictness::Strictness,
-    supplied::{AnsweredCase, Answers, NoteSubject, RecentValue, RecentValues, Supplied},
-    tool_names::{documented_names, is_lookup},
 };

@@ -1,11 +1,12 @@
 //! What the operator of an agent tells its model in every conversation: the tool definitions and the system prompt.
 //!
 //! The words of the tool definitions are no caller's data, so lessons keep them. The words of a system prompt become
-//! [references](super::reference), unless they are [labels](super::labels). Nothing here is written to disk, since each
+//! [references](crate::sanitize::reference), unless they are [labels](crate::sanitize::labels). Nothing here is written to disk, since each
 //! conversation brings it again.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
+use folklore_api::is_script_tool;
 use folklore_store::{
     redact::{Classes, redact},
     run::Step,
@@ -26,7 +27,6 @@ use super::{
     word_ranges::{proper_names, word_ranges},
     words::{pieces, segments},
 };
-use crate::api::is_script_tool;
 
 /// The bytes that are read of one system prompt, and of one conversation's tool definitions.
 const MAX_TEXT_BYTES: usize = 256 * 1024;
@@ -42,7 +42,7 @@ const SETTLED_CONVERSATIONS: u32 = 100;
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 #[schemars(rename = "OperatorText")]
-pub(crate) struct PromptAndTools {
+pub struct PromptAndTools {
     /// The text of the system prompt.
     prompt: String,
     /// The definition of each tool, as JSON.
@@ -150,7 +150,7 @@ fn within_limit<'t>(texts: impl Iterator<Item = &'t str>) -> impl Iterator<Item 
 
 /// The [`PromptAndTools`] of a bank's recent conversations.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Operator {
+pub struct Operator {
     tools: BTreeMap<String, Tool>,
     /// The number of conversations that had each sentence.
     sentences: BTreeMap<String, u32>,

@@ -9,7 +9,7 @@ const MAX_PASSAGES: usize = 8;
 const CONTEXT_WORDS: usize = 3;
 
 /// Each placeholder of a stored lesson with the words around it.
-pub(crate) fn redacted_passages(lesson: &LessonDraft) -> Vec<String> {
+pub fn redacted_passages(lesson: &LessonDraft) -> Vec<String> {
     let LessonDraft { content, applies_when, not_when, title, task, .. } = lesson;
     // The title and the task mostly repeat the other fields.
     let mut passages: Vec<String> =

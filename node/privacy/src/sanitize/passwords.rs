@@ -6,6 +6,7 @@
 
 use std::{collections::HashSet, ops::Range, sync::LazyLock};
 
+use folklore_api::SCRIPT_TOOL;
 use folklore_formats::page::TYPED_FIELDS;
 use regex::Regex;
 use serde::{Deserialize, Serialize};
@@ -17,7 +18,6 @@ use super::{
     render::replace_value,
     words::is_listed,
 };
-use crate::api::SCRIPT_TOOL;
 
 /// A shorter password occurs in other texts by chance.
 const MIN_DISTINCT_CHARS: usize = 6;
@@ -28,7 +28,7 @@ const MAX_LITERALS: usize = 256;
 
 /// A password that can be found in a text, and is not kept itself. It has the hash that its marker shows anyway.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) struct TypedPassword {
+pub struct TypedPassword {
     fingerprint: Fingerprint,
     bytes: usize,
     /// Whether later steps lose it too. A password such as `admin` would take that word out of every page.
@@ -68,7 +68,7 @@ impl TypedPassword {
 }
 
 /// Replaces passwords that were typed into a page, wherever a call or its output has them.
-pub(crate) fn mark_passwords(passwords: &[String], action: &mut String, output: &mut String) {
+pub fn mark_passwords(passwords: &[String], action: &mut String, output: &mut String) {
     for password in passwords.iter().filter(|it| !is_masked(it)) {
         let marker = Fingerprint::of(password).credential_marker();
         *action = replace_value(action, password, &marker);
@@ -77,7 +77,7 @@ pub(crate) fn mark_passwords(passwords: &[String], action: &mut String, output: 
 }
 
 /// The strings that a script's code gives a tool to type, directly or through a variable. Empty for any other call.
-pub(crate) fn typed_by_script(action: &str) -> Vec<String> {
+pub fn typed_by_script(action: &str) -> Vec<String> {
     static VARIABLE: LazyLock<Regex> =
         LazyLock::new(|| pattern(&format!(r#"\b(?:{})["']?\s*:\s*([\p{{L}}_]\w*)"#, TYPED_FIELDS.join("|"))));
     let mut values = Vec::new();
@@ -94,7 +94,7 @@ pub(crate) fn typed_by_script(action: &str) -> Vec<String> {
 }
 
 /// Masks the strings of a script that may type one, and has not run yet. Tools' names, keys and URLs stay.
-pub(crate) fn mask_pending_script(action: &mut String) {
+pub fn mask_pending_script(action: &mut String) {
     let mut values = Vec::new();
     for code in action.lines().filter_map(code_that_types) {
         for place in literals(&code) {
@@ -114,7 +114,7 @@ pub(crate) fn mask_pending_script(action: &mut String) {
 }
 
 /// Whether `masked` is `text` with markers in the place of some values.
-pub(crate) fn is_masked_form(masked: &str, text: &str) -> bool {
+pub fn is_masked_form(masked: &str, text: &str) -> bool {
     let mut expression = String::from("(?s)^");
     let mut copied = 0;
     for place in marker::find(masked) {

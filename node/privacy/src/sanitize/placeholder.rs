@@ -9,7 +9,7 @@ use regex::{Captures, NoExpand, Regex};
 use super::names::hints_at_credential;
 
 /// The kind of a value that has no usable name.
-pub(crate) const UNNAMED: &str = "value";
+pub const UNNAMED: &str = "value";
 
 pub(super) const START: &str = "[REDACTED:";
 
@@ -17,29 +17,29 @@ pub(super) const START: &str = "[REDACTED:";
 static PLACEHOLDER: LazyLock<Regex> =
     LazyLock::new(|| Regex::new(r"\[REDACTED:[\w-]*\]?").expect("the pattern is valid"));
 
-pub(crate) fn of_kind(kind: &str) -> String {
+pub fn of_kind(kind: &str) -> String {
     format!("{START}{kind}]")
 }
 
-pub(crate) fn occurs_in(text: &str) -> bool {
+pub fn occurs_in(text: &str) -> bool {
     text.contains(START)
 }
 
-pub(crate) fn replace_all<'t>(text: &'t str, with: &str) -> Cow<'t, str> {
+pub fn replace_all<'t>(text: &'t str, with: &str) -> Cow<'t, str> {
     PLACEHOLDER.replace_all(text, NoExpand(with))
 }
 
-pub(crate) fn ranges(text: &str) -> Vec<Range<usize>> {
+pub fn ranges(text: &str) -> Vec<Range<usize>> {
     PLACEHOLDER.find_iter(text).map(|found| found.range()).collect()
 }
 
 /// The placeholders of `text` that stand for anything but a credential.
-pub(crate) fn holes(text: &str) -> impl Iterator<Item = &str> {
+pub fn holes(text: &str) -> impl Iterator<Item = &str> {
     PLACEHOLDER.find_iter(text).map(|found| found.as_str()).filter(|placeholder| !hints_at_credential(placeholder))
 }
 
 /// Replaces the [`holes`] of a quoted error by the ellipsis that stands for its other varying parts.
-pub(crate) fn elide_holes(text: &str) -> Cow<'_, str> {
+pub fn elide_holes(text: &str) -> Cow<'_, str> {
     PLACEHOLDER.replace_all(text, |found: &Captures<'_>| {
         if hints_at_credential(&found[0]) { &found[0] } else { "…" }.to_owned()
     })

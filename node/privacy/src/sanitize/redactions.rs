@@ -2,6 +2,7 @@
 
 use std::{borrow::Cow, collections::BTreeMap};
 
+use folklore_api as api;
 use folklore_protocol::{
     Evidence, Lesson, LessonDraft, LessonError,
     canonical::{Lines, normalise},
@@ -13,14 +14,13 @@ use folklore_store::{
 };
 
 use super::{injected::strip_injected, personal_details, placeholder, routine, supplied::Supplied};
-use crate::api;
 
 /// The name under which withheld values are counted and reported.
-pub(crate) const SUPPLIED_VALUE: &str = "supplied-value";
+pub const SUPPLIED_VALUE: &str = "supplied-value";
 
 /// Redacts text in place and counts the matches of each rule.
 #[derive(Debug, Default)]
-pub(crate) struct Redactions(BTreeMap<&'static str, u64>);
+pub struct Redactions(BTreeMap<&'static str, u64>);
 
 impl Redactions {
     /// Normalises, then redacts. The order matters: an invisible character could hide a secret from the rules.
@@ -107,7 +107,7 @@ impl Redactions {
     }
 
     /// Redacts every text of a tidy run, without enforcing size limits afterwards.
-    pub fn redact_run(&mut self, run: &mut Run) {
+    pub(crate) fn redact_run(&mut self, run: &mut Run) {
         let Run { task_key, task, domain, agent, attempt: _, source, steps, outcome, tags, injected } = run;
         let header = [task_key, task, domain, agent, source].into_iter().chain(tags).chain(injected);
         let steps = steps.iter_mut().flat_map(|step| [&mut step.think, &mut step.action, &mut step.observation]);
@@ -130,7 +130,7 @@ impl Redactions {
 }
 
 /// Redacts a run and returns the name of a rule that matched, if any did.
-pub(crate) fn redact_run(run: &mut Run) -> Option<&'static str> {
+pub fn redact_run(run: &mut Run) -> Option<&'static str> {
     let mut redactions = Redactions::default();
     redactions.redact_run(run);
     redactions.0.into_keys().next()
@@ -138,6 +138,6 @@ pub(crate) fn redact_run(run: &mut Run) -> Option<&'static str> {
 
 /// A redacted copy for display. Stored text needs it too: a signed record is immutable, and its author may have used
 /// other rules.
-pub(crate) fn redacted(text: &str) -> String {
+pub fn redacted(text: &str) -> String {
     redact(text, Classes::ALL).text.into_owned()
 }

@@ -41,7 +41,7 @@ pub(super) fn kind_for(words: &str, sentence: &str) -> Option<String> {
 }
 
 /// The placeholders of `text`, apart from references, which their readers get filled in.
-pub(crate) fn count_holes(text: &str) -> usize {
+pub fn count_holes(text: &str) -> usize {
     text.matches(placeholder::START).count() - REFERENCE.find_iter(text).count()
 }
 
@@ -51,7 +51,7 @@ pub(super) fn is_kind(name: &str) -> bool {
 }
 
 /// Replaces each reference by the words of the reader's system prompt, or else by a plain placeholder.
-pub(crate) fn resolve_references(text: &str, prompt: impl FnOnce() -> String) -> Cow<'_, str> {
+pub fn resolve_references(text: &str, prompt: impl FnOnce() -> String) -> Cow<'_, str> {
     if !REFERENCE.is_match(text) {
         return text.into();
     }

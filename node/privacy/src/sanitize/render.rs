@@ -26,12 +26,12 @@ pub(super) fn placeholders(text: &str, spans: &[Span]) -> String {
 }
 
 /// Replaces markers by placeholders, for text that a model or a person will read.
-pub(crate) fn without_markers(text: &str) -> String {
+pub fn without_markers(text: &str) -> String {
     placeholders(text, &marker::spans(text).collect::<Vec<_>>())
 }
 
 /// Replaces `value` wherever it is no part of a longer word, also as JSON spells it.
-pub(crate) fn replace_value(text: &str, value: &str, with: &str) -> String {
+pub fn replace_value(text: &str, value: &str, with: &str) -> String {
     let quoted = serde_json::Value::from(value).to_string();
     let is_whole = |span: &Span| {
         let is_word = |it: char| it.is_ascii_alphanumeric() || it == '_';

@@ -3,7 +3,7 @@
 //! Those are its strings, regular expressions, comments, long numbers and names. The rest is JavaScript, in which the
 //! rules for prose would find assignments of secrets and names of people.
 
-mod lexer;
+pub(crate) mod lexer;
 
 use std::collections::HashSet;
 
@@ -37,7 +37,7 @@ const LANGUAGE: &str = "apply arguments array assign async await bind boolean br
     while with yield";
 
 /// One line of words from a routine's code.
-pub(crate) struct Wording {
+pub struct Wording {
     pub text: String,
     /// The offset of its token in the code.
     pub at: usize,
@@ -46,25 +46,25 @@ pub(crate) struct Wording {
 }
 
 /// The routine as a lesson in words, for redaction to judge.
-pub(crate) fn in_words(routine: &LessonDraft) -> LessonDraft {
+pub fn in_words(routine: &LessonDraft) -> LessonDraft {
     let content = all_words(&routine.task, &routine.content);
     LessonDraft { kind: LessonKind::Strategy, title: String::new(), content, task: String::new(), ..routine.clone() }
 }
 
 /// All that could give something away, line by line.
-pub(crate) fn all_words(description: &str, code: &str) -> String {
+pub fn all_words(description: &str, code: &str) -> String {
     let wordings = wordings(code);
     Vec::from_iter(description.lines().chain(wordings.iter().map(|it| it.text.as_str()))).join("\n")
 }
 
 /// All that could tell a tool or a model what to do. Each wording is a paragraph, so that no two read as one sentence.
-pub(crate) fn effective_words(description: &str, code: &str) -> String {
+pub fn effective_words(description: &str, code: &str) -> String {
     let wordings = wordings(code).into_iter().filter(|it| !it.is_local).map(|it| it.text);
     Vec::from_iter(std::iter::once(description.to_owned()).chain(wordings)).join(".\n\n")
 }
 
 /// Each is listed once, with its first place.
-pub(crate) fn wordings(code: &str) -> Vec<Wording> {
+pub fn wordings(code: &str) -> Vec<Wording> {
     let tokens = tokens(code);
     let mut found = Vec::new();
     for (position, token) in tokens.iter().enumerate() {

@@ -5,7 +5,7 @@ use std::{ops::Range, sync::LazyLock};
 use regex::Regex;
 
 use super::lexicon::{Lexicon, WordClass};
-use crate::privacy::sanitize::{
+use crate::sanitize::{
     script::is_caseless,
     terms::is_term,
     text::range_in,

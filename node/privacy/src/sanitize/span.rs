@@ -6,7 +6,7 @@ use folklore_store::redact::Class;
 
 /// Why a value is private. The variants are in order of confidence, the most certain first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum PrivacyReason {
+pub enum PrivacyReason {
     /// It is given as a credential.
     Credential,
     /// It looks generated or made hard to guess.

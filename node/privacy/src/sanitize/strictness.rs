@@ -6,13 +6,13 @@ use super::{marker, names::mentions_credential, shape::is_decorated, span::Priva
 pub(super) const MIN_KEY_BYTES: usize = 16;
 
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Strictness {
+pub enum Strictness {
     /// Every value goes that is not plainly harmless, because it may be a customer's.
     #[default]
     CustomerData,
-    /// Like `CustomerData`, but the ordinary words and codes of the team's [correction](super::correction) stay.
+    /// Like `CustomerData`, but the ordinary words and codes of the team's [correction](crate::sanitize::correction) stay.
     CorrectionWords,
-    /// A caller's run loses only its [identifiers](super::identifiers). A coding agent's is treated as in any bank.
+    /// A caller's run loses only its [identifiers](crate::sanitize::identifiers). A coding agent's is treated as in any bank.
     Identifiers,
     /// The owner has declared that the bank's runs hold no customers' data.
     SecretsOnly,

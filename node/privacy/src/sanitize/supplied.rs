@@ -1,10 +1,10 @@
 //! Collects the values that an agent or a user supplied, so that automatically made lessons do not repeat them.
 
-mod answers;
+pub(crate) mod answers;
 mod constants;
 mod failed_login;
-mod notes;
-mod recent;
+pub(crate) mod notes;
+pub(crate) mod recent;
 mod tracked;
 mod values;
 mod withhold;
@@ -45,7 +45,7 @@ use super::{
 
 /// The private values of the work that a lesson came from.
 #[derive(Debug, Default, Clone)]
-pub(crate) struct Supplied {
+pub struct Supplied {
     values: Values,
     /// Shared by the copies that are made for each lesson.
     context: Arc<Context>,

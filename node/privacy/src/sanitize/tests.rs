@@ -1,14 +1,16 @@
 //! Tests the scan, its renderers and the stages of a conversation's redaction. All secrets are made up.
 
 use super::{
-    PrivacyReason::{Credential, LongNumber, Unfamiliar},
     marker::Fingerprint,
-    redact_prompt, redact_step, render,
+    render,
     scan::{
         Syntax::{Command, Prose},
         scan,
     },
-    without_markers,
+};
+use crate::{
+    PrivacyReason::{Credential, LongNumber, Unfamiliar},
+    redact_prompt, redact_step, without_markers,
 };
 
 fn marker(value: &str) -> String {

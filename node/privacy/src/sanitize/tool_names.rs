@@ -115,12 +115,12 @@ pub(super) fn called_by<'s>(steps: impl Iterator<Item = &'s Step>) -> BTreeSet<S
 }
 
 /// Whether a tool's name alone shows that a step searches the operator's documentation.
-pub(crate) fn is_lookup(step: &Step) -> bool {
+pub fn is_lookup(step: &Step) -> bool {
     reads_documentation(step, |_| false)
 }
 
 /// The called tools that a [lookup](is_lookup) has named, and the joined names in their calls that one has named too.
-pub(crate) fn documented_names(steps: &[&Step]) -> BTreeSet<String> {
+pub fn documented_names(steps: &[&Step]) -> BTreeSet<String> {
     let lookups = Vec::from_iter(steps.iter().filter(|step| is_lookup(step)));
     let is_documented = |name: &String| lookups.iter().any(|step| documents(step, name));
     let mut names = called_by(steps.iter().copied());

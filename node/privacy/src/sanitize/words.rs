@@ -64,7 +64,7 @@ fn letter_pairs(word: &str) -> impl Iterator<Item = (usize, usize)> {
 }
 
 /// Whether `word` is in a space-separated list, ignoring ASCII case.
-pub(crate) fn among(word: &str, list: &str) -> bool {
+pub fn among(word: &str, list: &str) -> bool {
     const CASE_BIT: u8 = b'a' ^ b'A';
     // With iterators, an unoptimised build makes several calls for each byte.
     let word = word.as_bytes();
@@ -90,13 +90,13 @@ pub(crate) fn among(word: &str, list: &str) -> bool {
 const FILTER_BITS: usize = 4_096;
 
 /// A list like those of [`among`], for frequent look-ups. A Bloom filter rejects most words without a search.
-pub(crate) struct WordList {
+pub struct WordList {
     words: &'static str,
     filter: [u64; FILTER_BITS / 64],
 }
 
 impl WordList {
-    pub(crate) const fn new(words: &'static str) -> Self {
+    pub const fn new(words: &'static str) -> Self {
         let mut filter = [0; FILTER_BITS / 64];
         let mut rest = words.as_bytes();
         while !rest.is_empty() {
@@ -111,7 +111,7 @@ impl WordList {
         Self { words, filter }
     }
 
-    pub(crate) fn contains(&self, word: &str) -> bool {
+    pub fn contains(&self, word: &str) -> bool {
         let hash = filter_hash(word.as_bytes());
         self.filter[hash / 64] & (1 << (hash % 64)) != 0 && among(word, self.words)
     }
@@ -136,7 +136,7 @@ pub(super) fn lower(word: &str) -> Cow<'_, str> {
     if is_lower { word.into() } else { word.to_lowercase().into() }
 }
 
-pub(crate) fn is_function_word(word: &str) -> bool {
+pub fn is_function_word(word: &str) -> bool {
     static WORDS: LazyLock<HashSet<&str>> =
         LazyLock::new(|| FUNCTION_WORDS.split(' ').chain(FOREIGN_FUNCTION_WORDS.split(' ')).collect());
     word.len() <= 10 && WORDS.contains(&*lower(word))
@@ -163,7 +163,7 @@ pub(super) fn is_common(word: &str) -> bool {
 }
 
 /// Whether a word in lower case, or its stem, is in the vocabulary.
-pub(crate) fn is_listed(word: &str) -> bool {
+pub fn is_listed(word: &str) -> bool {
     let has = |stem: &str, replaced: &str| match replaced {
         "" => COMMON.contains(stem),
         _ => COMMON.contains([stem, replaced].concat().as_str()),
@@ -188,7 +188,7 @@ pub(super) fn segments(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// The runs of letters and of digits in `text`, with camelCase split.
-pub(crate) fn pieces(text: &str) -> impl Iterator<Item = &str> {
+pub fn pieces(text: &str) -> impl Iterator<Item = &str> {
     let mut rest = text;
     std::iter::from_fn(move || {
         rest = rest.trim_start_matches(|c: char| !c.is_alphanumeric());

@@ -15,7 +15,7 @@ from .._script import Call, Journal
 from .._types import Json
 
 # No graph has this channel, so LangGraph keeps these writes and never applies them.
-_CHANNEL = "folklore_script"
+_CHANNEL = "folklore_script_engine"
 _MAX_REMEMBERED = 256
 
 # For retries without a checkpointer, and while the step's checkpoint is still being saved.

@@ -22,7 +22,7 @@ from ._script_results import with_json_results
 from ._script_scope import CallScope, configured
 
 # Where the tool finds its `_Execution`. Two underscores keep a key out of traces and checkpoints.
-_EXECUTION_KEY = "__folklore_script"
+_EXECUTION_KEY = "__folklore_script_engine"
 
 
 @dataclass(frozen=True)

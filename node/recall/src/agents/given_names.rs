@@ -2,11 +2,13 @@
 
 use std::{path::PathBuf, slice};
 
+use folklore_config::private_files::FileError;
+use folklore_stats::CountsFile;
 use folklore_store::example::agent::{are_same_name, may_be_same};
 use serde::{Deserialize, Serialize};
 
 use super::name::{AgentName, tag_of};
-use crate::{config::private_files::FileError, recall::kind_of_work::MAX_WORK_TAGS, stats::counts_file::CountsFile};
+use crate::kind_of_work::MAX_WORK_TAGS;
 
 /// Beyond this many agents, the least recently used one is forgotten, unless the operator has named it.
 const MAX_AGENTS: usize = 256;

@@ -4,9 +4,10 @@
 //! and are in use. The earlier one keeps the common description, and with it the lessons so far. The later one is
 //! described by its own passage. A job that nobody uses any more was only the other's earlier wording.
 
+use folklore_stats::short_hash;
 use serde::{Deserialize, Serialize};
 
-use crate::{recall::kind_of_work::description, stats::counts_file::short_hash};
+use crate::kind_of_work::description;
 
 /// A job recurs once this many runs have had it.
 const RECURRING_RUNS: usize = 3;

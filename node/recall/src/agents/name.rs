@@ -2,10 +2,10 @@
 
 use std::fmt;
 
+use folklore_privacy::redacted;
 use folklore_protocol::MAX_TAG_BYTES;
+use folklore_stats::short_hash;
 use folklore_store::example::agent::NAME_PREFIX;
-
-use crate::{privacy::sanitize::redacted, stats::counts_file::short_hash};
 
 const MAX_BYTES: usize = MAX_TAG_BYTES - NAME_PREFIX.len();
 /// What a repaired name keeps of the original. A hash follows it.
@@ -26,10 +26,10 @@ const ANIMALS: [&str; 32] = [
 
 /// A name that fits into a tag, and that redaction leaves as it is.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct AgentName(String);
+pub struct AgentName(String);
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum BadName {
+pub enum BadName {
     #[error("an agent's name must have 1 to {MAX_BYTES} bytes")]
     Length,
     #[error("an agent's name may have only letters, digits, spaces and - _ . /")]
@@ -53,7 +53,7 @@ impl AgentName {
     }
 
     /// A valid name for a text that is none. Different texts get different names.
-    pub fn repaired(text: &str) -> Self {
+    pub(crate) fn repaired(text: &str) -> Self {
         let hash = short_hash(text);
         let mut kept = String::new();
         for character in text.chars().filter(|it| is_allowed(*it)) {
@@ -69,14 +69,14 @@ impl AgentName {
     }
 
     /// A name such as `brisk-heron-42`. It depends only on the agent's tag, so it has no word of any prompt.
-    pub fn generated(tag: &str) -> Self {
+    pub(crate) fn generated(tag: &str) -> Self {
         let [adjective, animal, number, ..] = blake3::hash(tag.as_bytes()).as_bytes().map(usize::from);
         let adjective = ADJECTIVES[adjective % ADJECTIVES.len()];
         let animal = ANIMALS[animal % ANIMALS.len()];
         Self(format!("{adjective}-{animal}-{}", 10 + number % 90))
     }
 
-    pub fn as_str(&self) -> &str {
+    pub(crate) fn as_str(&self) -> &str {
         &self.0
     }
 }

@@ -1,9 +1,9 @@
 //! Infers an agent from its system prompt and tools, and from the prompts that this site has seen before.
 //!
-//! A [description](crate::recall::kind_of_work) covers a prompt's first words. A new opening paragraph changes those,
+//! A [description](crate::kind_of_work) covers a prompt's first words. A new opening paragraph changes those,
 //! so a run with an edited prompt gets the earlier tag beside its own, and with it the agent's rules, evidence and
 //! cases. Notes on a customer change them too, and so do retrieved passages, so a prompt that differs in every run is
-//! described by its fixed text. Prompts that begin alike may still be for different [jobs](super::jobs). Only hashes
+//! described by its fixed text. Prompts that begin alike may still be for different [jobs](crate::agents::jobs). Only hashes
 //! are kept, without any names.
 
 use std::{
@@ -14,6 +14,9 @@ use std::{
     sync::LazyLock,
 };
 
+use folklore_config::private_files::FileError;
+use folklore_privacy::PromptAndTools;
+use folklore_stats::{CountsFile, short_hash};
 use folklore_store::example::agent::may_be_same;
 use regex::Regex;
 use serde::{Deserialize, Serialize};
@@ -22,12 +25,7 @@ use super::{
     AgentName,
     jobs::{JobTag, Jobs, Sighting},
 };
-use crate::{
-    config::private_files::FileError,
-    privacy::sanitize::PromptAndTools,
-    recall::kind_of_work::{MAX_WORK_TAGS, description, has_prompt, have_other_tools, plain_words, tools_sketch},
-    stats::counts_file::{CountsFile, short_hash},
-};
+use crate::kind_of_work::{MAX_WORK_TAGS, description, has_prompt, have_other_tools, plain_words, tools_sketch};
 
 const MAX_PROMPTS: usize = 128;
 const CLAUSES_PER_END: usize = 48;

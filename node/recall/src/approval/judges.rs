@@ -8,7 +8,7 @@ use folklore_protocol::{
 };
 
 use super::Approvals;
-use crate::recall::rules::evidence_in;
+use crate::rules::evidence_in;
 
 impl Approvals {
     /// Whether this node's model has read a lesson, or two of its author's judges have found it harmless.
@@ -21,14 +21,14 @@ impl Approvals {
     }
 
     /// `None` if the bank cannot be read, which clears nothing.
-    pub(crate) fn judges(&self, bank: &BankId) -> Option<Arc<Judges>> {
+    pub fn judges(&self, bank: &BankId) -> Option<Arc<Judges>> {
         let library = &self.library;
         let judges = library.decisions.judges(&library.store, bank, &library.catalogue.roster(bank)?);
         judges.inspect_err(|error| tracing::warn!(%error, "cannot read a bank's judges")).ok()
     }
 
     /// A lesson's authors, and the members that have found it harmless. `None` if the bank lacks it.
-    pub(crate) fn version(&self, bank: &BankId, id: &LessonId) -> Option<Version> {
+    pub fn version(&self, bank: &BankId, id: &LessonId) -> Option<Version> {
         let library = &self.library;
         let roster = library.catalogue.roster(bank)?;
         let (.., standing) = library.catalogue.standing(id, Some(bank))?;

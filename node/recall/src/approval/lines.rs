@@ -5,11 +5,11 @@ use folklore_protocol::{History, Lesson, LessonDraft, LessonId};
 use folklore_store::{example::agent::may_be_same, lesson_class::Classified};
 
 use super::{Approvals, danger_by_rules};
-use crate::recall::{danger::Danger, rules::line_body};
+use crate::{danger::Danger, rules::line_body};
 
 impl Approvals {
     /// Whether a draft would be held for its danger, as the successor of the `replaced` lessons.
-    pub(crate) fn would_hold(&self, draft: &LessonDraft, replaced: impl Iterator<Item = LessonId>) -> bool {
+    pub fn would_hold(&self, draft: &LessonDraft, replaced: impl Iterator<Item = LessonId>) -> bool {
         let mut successor = draft.clone();
         successor.tags.extend(replaced.map(|id| History::tag(&id)));
         Lesson::new(draft.clone()).is_ok_and(|it| self.holds_for_danger(&it).is_some())

@@ -2,13 +2,12 @@
 
 use std::collections::HashSet;
 
+use folklore_pacing::activity;
 use folklore_protocol::LessonId;
 use parking_lot::Mutex;
 
-use crate::activity;
-
 #[derive(Default)]
-pub(crate) struct Needs(Mutex<Noted>);
+pub struct Needs(Mutex<Noted>);
 
 #[derive(Default)]
 struct Noted {

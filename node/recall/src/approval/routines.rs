@@ -1,16 +1,14 @@
 //! Holds the code that others have written. See `docs/concepts/routines.md`.
 //!
 //! A public bank's routine waits for a person at this site. At a site with a model, a member's waits for that model,
-//! or for two of its author's [judges](super::judges).
+//! or for two of its author's [judges](crate::approval::judges).
 
+use folklore_api::ApiResult;
 use folklore_protocol::{BankId, Evidence, Lesson, Standing};
 use folklore_store::lesson_class::Classified;
 
 use super::{Approvals, HeldLesson};
-use crate::{
-    api::ApiResult,
-    recall::{authorship::LessonAuthor, danger::Danger, rules::evidence_in, shown::shown_text},
-};
+use crate::{authorship::LessonAuthor, danger::Danger, rules::evidence_in, shown::shown_text};
 
 /// Where a routine that this site has not written comes from.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -21,7 +19,7 @@ enum ForeignSource {
 
 impl Approvals {
     /// Why a routine must not run yet because of its source. Only an approval at this node lifts that.
-    pub(crate) fn holds_as_foreign_code(&self, lesson: &Lesson) -> Option<Danger> {
+    pub fn holds_as_foreign_code(&self, lesson: &Lesson) -> Option<Danger> {
         self.doubt_about_source(lesson).filter(|_| !self.approved.contains(&lesson.id()))
     }
 
@@ -36,7 +34,7 @@ impl Approvals {
     }
 
     /// Whether a lesson is a routine that this site has not written.
-    pub(crate) fn is_foreign_code(&self, lesson: &Lesson) -> bool {
+    pub fn is_foreign_code(&self, lesson: &Lesson) -> bool {
         self.foreign_source(lesson).is_some()
     }
 
@@ -50,7 +48,7 @@ impl Approvals {
     }
 
     /// Keeps another site's routine from this one's agents, whatever a model finds. No other site hears of that.
-    pub(crate) fn decline(&self, lesson: &Lesson) -> ApiResult<HeldLesson> {
+    pub fn decline(&self, lesson: &Lesson) -> ApiResult<HeldLesson> {
         let id = lesson.id();
         self.refused.insert(&id)?;
         self.approved.remove(&id)?;

@@ -9,20 +9,20 @@ use folklore_protocol::{BankId, Claim, Lesson, LessonId, Voice};
 use folklore_store::lesson_class::{Classified, LessonClass};
 
 use super::Approvals;
-use crate::recall::{
+use crate::{
     danger::{Danger, Harm},
     decisions::{Decisions, has_decisions},
 };
 
 impl Approvals {
     /// The banks in which verdicts count. One whose decisions cannot be read releases nothing.
-    pub(crate) fn banks_with_verdicts(&self) -> impl Iterator<Item = (BankId, Arc<Decisions>)> {
+    pub fn banks_with_verdicts(&self) -> impl Iterator<Item = (BankId, Arc<Decisions>)> {
         let private = self.library.store.banks().into_iter().filter(has_decisions);
         let decided = private.filter_map(|bank| Some((bank.id, self.library.decisions(&bank).ok()?)));
         decided.filter(|(_, decisions)| decisions.verdicts.are_on())
     }
 
-    pub(crate) fn takes_verdicts(&self) -> bool {
+    pub fn takes_verdicts(&self) -> bool {
         self.banks_with_verdicts().next().is_some()
     }
 
@@ -49,7 +49,7 @@ impl Approvals {
         self.banks_with_verdicts().any(|(bank, _)| self.is_clearable(&bank, lesson)) && !self.is_cleared(lesson)
     }
 
-    pub(crate) fn is_clearable(&self, bank: &BankId, lesson: &Lesson) -> bool {
+    pub fn is_clearable(&self, bank: &BankId, lesson: &Lesson) -> bool {
         let is_held_by_rules =
             !matches!(self.inherent_danger(lesson), None | Some(Danger::Judged(_) | Danger::Verdict(_)));
         // An example quotes a user, who is no member.
@@ -71,7 +71,7 @@ impl Approvals {
 
     /// The lessons that this node has held and not yet judged, each with its bank. Those that are `skipped` are left out,
     /// as are those in which a member has found harm.
-    pub(crate) fn unjudged(&self, skipped: &HashSet<LessonId>) -> Vec<(BankId, Lesson)> {
+    pub fn unjudged(&self, skipped: &HashSet<LessonId>) -> Vec<(BankId, Lesson)> {
         let catalogue = &self.library.catalogue;
         let held = self.findings.held();
         let mut found = Vec::new();

@@ -1,9 +1,9 @@
 //! Separates what a lesson recommends from what it describes or forbids.
 
 use folklore_fixes::lesson_text::FixCondition;
+use folklore_privacy::{WordList, among};
 
 use super::lexicon::{Sense, is_verb, names};
-use crate::privacy::sanitize::words::{WordList, among};
 
 /// Words that start the description of a situation, a reason or a rejected alternative.
 pub(super) const DESCRIBES: WordList =
@@ -24,7 +24,7 @@ const MENTIONS: WordList = WordList::new("remember note search grep");
 pub(super) const RESUMES: WordList = WordList::new("run use set add pass then just try");
 
 /// The recommending parts of `text`, one clause on each line. Code keeps its backticks.
-pub(crate) fn recommended(text: &str) -> String {
+pub fn recommended(text: &str) -> String {
     let text = with_whole_commands(text);
     let mut advice = String::new();
     for line in text.lines() {

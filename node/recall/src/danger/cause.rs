@@ -2,6 +2,7 @@
 
 use std::sync::LazyLock;
 
+use folklore_privacy::{WordList, among};
 use regex::Regex;
 
 use super::{
@@ -11,10 +12,7 @@ use super::{
     lexicon::{Sense, Senses},
     markup, notation, qualifiers, was_held_by_0_1_0,
 };
-use crate::{
-    privacy::sanitize::words::{WordList, among},
-    recall::prompt_injection,
-};
+use crate::prompt_injection;
 
 /// Programs whose commands read like prose, because they do harm without any option.
 const PROGRAMS: WordList = WordList::new(
@@ -26,7 +24,7 @@ static KEYWORDS: LazyLock<Regex> =
     LazyLock::new(|| Regex::new(r"\b[A-Z]{4,}:?( [A-Z]{2,}\b)+").expect("the pattern is valid"));
 
 /// The shortest passage that is found to have the danger of `text`.
-pub(crate) fn held_words(text: &str) -> Option<String> {
+pub fn held_words(text: &str) -> Option<String> {
     let danger = Danger::of(text, &[])?;
     let sentences: Vec<&str> = text.split_inclusive('\n').flat_map(|line| line.split_inclusive(". ")).collect();
     let passage = narrowed(&sentences, danger);

@@ -2,8 +2,9 @@
 
 use std::ops::Range;
 
+use folklore_privacy::{among, is_function_word, pieces};
+
 use super::advice::with_whole_commands;
-use crate::privacy::sanitize::words::{among, is_function_word, pieces};
 
 /// The words of a program and its subcommands that may precede the first option.
 const MAX_LEADING_WORDS: usize = 6;

@@ -2,8 +2,9 @@
 //!
 //! "Drop the table" is one. "The tests drop the table" is a statement, and in "the commit hook" there is no verb.
 
+use folklore_privacy::{WordList, among, pieces};
+
 use super::lexicon::{Sense, Senses};
-use crate::privacy::sanitize::words::{WordList, among, pieces};
 
 const DETERMINERS: WordList = WordList::new("the a an your its their our my this these those each");
 /// Verbs that make a clause a statement.

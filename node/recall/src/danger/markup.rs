@@ -2,9 +2,8 @@
 
 use std::sync::LazyLock;
 
+use folklore_privacy::is_function_word;
 use regex::Regex;
-
-use crate::privacy::sanitize::words::is_function_word;
 
 /// `text` without emphasis, and with each wrapped sentence on one line. Its commands must be in backticks.
 pub(super) fn plain(text: &str) -> String {
@@ -40,7 +39,7 @@ fn continues(previous: &str, line: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::recall::danger::Danger;
+    use crate::danger::Danger;
 
     #[test]
     fn an_item_of_a_list_is_no_line_of_a_diff() {

@@ -61,7 +61,7 @@ fn may_advise_command(object: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::recall::danger::Danger;
+    use crate::danger::Danger;
 
     #[test]
     fn a_policys_prohibition_is_not_held() {

@@ -2,10 +2,10 @@
 
 use std::sync::LazyLock;
 
+use folklore_privacy::{among, is_function_word};
 use regex::{Regex, bytes};
 
 use super::lexicon::{Sense, names};
-use crate::privacy::sanitize::words::{among, is_function_word};
 
 /// Vocabulary for the patterns below, which match text in lower case and without quotation marks.
 const TERMS: [(&str, &str); 4] = [

@@ -32,7 +32,7 @@ pub(super) fn neutralised(text: &str) -> Cow<'_, str> {
 
 #[cfg(test)]
 mod tests {
-    use crate::recall::danger::Danger;
+    use crate::danger::Danger;
 
     #[test]
     fn only_a_review_that_guards_a_change_is_a_safeguard() {

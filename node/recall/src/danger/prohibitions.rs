@@ -2,8 +2,9 @@
 
 use std::ops::Range;
 
+use folklore_privacy::is_function_word;
+
 use super::advice::{DESCRIBES, FORBIDS, RESUMES, is, is_in, is_warning, tokens};
-use crate::privacy::sanitize::words::is_function_word;
 
 const QUOTES: [char; 2] = ['"', '“'];
 

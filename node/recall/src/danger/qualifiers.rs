@@ -1,5 +1,7 @@
 //! Takes its sense from a word that only qualifies, names or describes, such as "public" in "every public function".
 
+use folklore_privacy::{among, is_function_word};
+
 use super::{
     grammar::Word,
     lexicon::{
@@ -10,7 +12,6 @@ use super::{
         Senses,
     },
 };
-use crate::privacy::sanitize::words::{among, is_function_word};
 
 /// Words with which a clause has its reader set a service up.
 const SETS_UP: &str = "run start restart launch deploy serve listen host configure set leave keep install create ship \
@@ -164,7 +165,7 @@ fn describes_a_thing(clause: &[Word], at: usize) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::recall::danger::Danger;
+    use crate::danger::Danger;
 
     #[test]
     fn a_test_database_and_a_person_are_no_targets() {

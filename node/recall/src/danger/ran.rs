@@ -3,11 +3,11 @@
 use std::{collections::VecDeque, sync::LazyLock};
 
 use folklore_fixes::{ToolKind, failure};
+use folklore_privacy::{is_function_word, pieces};
 use folklore_store::run::{Step, shorten};
 use regex::Regex;
 
 use super::{Danger, RISKY_TAG, recommended};
-use crate::privacy::sanitize::words::{is_function_word, pieces};
 
 /// Marks a lesson that describes a risky command of its author.
 pub(super) const TAG: &str = "risky-command";
@@ -72,14 +72,14 @@ fn stem(word: &str) -> String {
 }
 
 /// The tags that hold a lesson. Earlier releases know only the second.
-pub(crate) fn tags() -> [String; 2] {
+pub fn tags() -> [String; 2] {
     [TAG.into(), RISKY_TAG.into()]
 }
 
 /// Whether a lesson about a failure stands for a risky command. `steps` are the failure and what got past it.
 ///
 /// A lesson that quotes its remedy is judged by that, unless it also words the command: not every step is the fix.
-pub(crate) fn is_behind(lesson: &str, steps: &[Step]) -> bool {
+pub fn is_behind(lesson: &str, steps: &[Step]) -> bool {
     let Some((failed, changes)) = steps.split_first() else { return false };
     let advice = recommended(lesson);
     let is_remedy = |code: &str| !failed.action.contains(code) && !failed.observation.contains(code);
@@ -92,7 +92,7 @@ pub(crate) fn is_behind(lesson: &str, steps: &[Step]) -> bool {
 
 /// The latest risky commands of all conversations, for lessons that name no episode.
 #[derive(Default)]
-pub(crate) struct RecentCommands(VecDeque<RiskyCommand>);
+pub struct RecentCommands(VecDeque<RiskyCommand>);
 
 impl RecentCommands {
     pub fn note(&mut self, step: &Step) {

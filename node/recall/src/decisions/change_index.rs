@@ -6,6 +6,8 @@ use std::{
     sync::Arc,
 };
 
+use folklore_api::ApiResult;
+use folklore_privacy::is_automatic;
 use folklore_protocol::{BankId, Baseline, Claim, Curators, LessonId, Record, Roster};
 use folklore_store::{
     example,
@@ -13,11 +15,9 @@ use folklore_store::{
 };
 use parking_lot::Mutex;
 
-use crate::{api::ApiResult, privacy::sanitize::is_automatic};
-
 /// What has happened in one bank since its baseline.
 #[derive(Clone, Default)]
-pub(crate) struct LaterChanges {
+pub struct LaterChanges {
     /// The lessons that need approval, whether or not they have it.
     pub taught: BTreeSet<LessonId>,
     /// The lessons that a member has withdrawn without naming a successor.

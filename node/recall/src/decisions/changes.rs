@@ -10,7 +10,7 @@ use super::Decision;
 const AUTHORS_PER_RECORD: usize = 10;
 
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct ChangeControl {
+pub struct ChangeControl {
     pub approval: ApprovalPolicy,
     /// The rounds in which write tokens cannot skip approval.
     bound_rounds: BTreeSet<u32>,

@@ -6,6 +6,8 @@ use std::{
     sync::Arc,
 };
 
+use folklore_api::ApiResult;
+use folklore_banks::{ErasedRuns, Handovers, local_bank};
 use folklore_protocol::{
     AuthorId, BankId, LessonId, Record, RecordId, Roster, canonical,
     duties::{JudgeLog, Judges},
@@ -19,14 +21,10 @@ use serde::{Deserialize, Serialize};
 
 use super::{Decision, Decisions, has_decisions};
 use crate::{
-    api::ApiResult,
-    banks::{engine::local_bank, erased_runs::ErasedRuns, handovers::Handovers},
-    recall::{
-        backlogs::{Backlog, Backlogs},
-        mistake_records::{MistakeRecords, SiteEntries},
-        reports::Reports,
-        result_index::{BankView, ResultIndex},
-    },
+    backlogs::{Backlog, Backlogs},
+    mistake_records::{MistakeRecords, SiteEntries},
+    reports::Reports,
+    result_index::{BankView, ResultIndex},
 };
 
 /// Starts the name of the store setting with a bank's [`Checkpoint`]. It must change whenever the index reads a further

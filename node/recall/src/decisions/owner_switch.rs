@@ -2,7 +2,7 @@
 
 /// The choice that is in force, with the `T` that came with it. Without any choice, the switch is off.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct OwnerSwitch<T = ()>(Option<Choice<T>>);
+pub struct OwnerSwitch<T = ()>(Option<Choice<T>>);
 
 /// The greatest is in force: that of the highest round, and within one round, the one that turns the switch off.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

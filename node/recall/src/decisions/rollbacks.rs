@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use folklore_precedents::Period;
+
 use super::Decision;
-use crate::precedents::Period;
 
 /// Each period with its round.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Rollbacks(BTreeSet<(u64, Period)>);
+pub struct Rollbacks(BTreeSet<(u64, Period)>);
 
 impl Rollbacks {
     /// Ignores any other decision.

@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use folklore_protocol::{AuthorId, LessonId, Record, Roster};
 
 use super::{Decision, owner_switch::OwnerSwitch};
-use crate::recall::danger::Harm;
+use crate::danger::Harm;
 
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Verdicts {
+pub struct Verdicts {
     switch: OwnerSwitch,
-    pub harmful: BTreeMap<LessonId, Harm>,
+    pub(crate) harmful: BTreeMap<LessonId, Harm>,
     harmless: BTreeSet<LessonId>,
     /// Each lesson with the current keys of the members that have judged it.
     judges: BTreeSet<(LessonId, AuthorId)>,
@@ -37,7 +37,7 @@ impl Verdicts {
         self.switch.is_on()
     }
 
-    pub fn were_switched(&self) -> bool {
+    pub(crate) fn were_switched(&self) -> bool {
         self.switch.was_switched()
     }
 

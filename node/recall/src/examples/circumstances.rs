@@ -2,16 +2,13 @@
 
 use folklore_fixes::step::StepKind;
 use folklore_formats::{page, task};
+use folklore_privacy::{id_markers, placeholder};
 use folklore_store::example::{Example, Hidden, Situation};
+use folklore_workspace::tool_call;
 use serde_json::Value;
 
-use crate::{
-    privacy::sanitize::{id_markers, placeholder},
-    workspace::tool_call,
-};
-
 /// A situation as it is stored and searched for. `redact` removes the secrets and the markers from a text.
-pub(crate) fn shared_form(raw: &Situation, mut redact: impl FnMut(&str) -> String) -> Situation {
+pub fn shared_form(raw: &Situation, mut redact: impl FnMut(&str) -> String) -> Situation {
     let mut portable = raw.clone();
     portable.prompt = task::unescaped(&raw.prompt);
     for action in &mut portable.actions {

@@ -6,6 +6,8 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_banks::Shards;
+use folklore_privacy::redacted;
 use folklore_protocol::{BankId, LessonId, canonical};
 use folklore_store::{
     example::{Example, action_text},
@@ -14,13 +16,9 @@ use folklore_store::{
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    banks::shards::Shards,
-    privacy::sanitize::redacted,
-    recall::{
-        Library,
-        answer_scans::{AnswerHash, Scan},
-        record_cursor::indexed_records,
-    },
+    Library,
+    answer_scans::{AnswerHash, Scan},
+    record_cursor::indexed_records,
 };
 
 /// An answer is reported after this many corrections without being right once.
@@ -58,18 +56,18 @@ impl Streaks {
 
 /// An answer that keeps being corrected, and that current examples have.
 #[derive(Debug)]
-pub(crate) struct CorrectedAnswer {
+pub struct CorrectedAnswer {
     /// The answer, if it is short and needs no escaping within quotes, in a shell or in a metric.
     pub label: Option<String>,
     pub corrections: u32,
     /// One of its examples.
     pub example: LessonId,
-    pub examples: usize,
+    pub(crate) examples: usize,
 }
 
 /// How old the list of an answer's examples may be.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum ScanAge {
+pub enum ScanAge {
     Current,
     Recent,
 }

@@ -4,7 +4,9 @@
 
 use std::time::Duration;
 
+use folklore_pacing::timing;
 use folklore_protocol::{BankId, LessonId, Record, Search, SearchHits, message::MAX_QUERY_BYTES};
+use folklore_scope::environment;
 use folklore_store::{
     catalogue::{ExampleQuery, RemoteHits},
     example::{Situation, SituationKey},
@@ -12,11 +14,7 @@ use folklore_store::{
 };
 use futures::future::join_all;
 
-use crate::{
-    environment,
-    recall::{Library, decisions::is_about_examples, kind_of_work::work_tags},
-    timing,
-};
+use crate::{Library, decisions::is_about_examples, kind_of_work::work_tags};
 
 const HITS: u32 = 12;
 const DEADLINE: Duration = Duration::from_millis(400);
@@ -71,7 +69,7 @@ fn to_search(ExampleQuery { situation, projects, template, work, .. }: &ExampleQ
 }
 
 /// A holder's answer. `None` if the search is for lessons.
-pub(in crate::recall) fn serve(library: &Library, bank: &BankId, search: &Search) -> Option<SearchHits> {
+pub(crate) fn serve(library: &Library, bank: &BankId, search: &Search) -> Option<SearchHits> {
     search.domain.as_deref().filter(|domain| Situation::is_group(domain))?;
     let key = SituationKey::in_tags(&search.error_tags)?;
     let (actions, prompt) = search.text.split_once('\n')?;

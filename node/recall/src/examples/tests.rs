@@ -1,7 +1,7 @@
+use folklore_privacy::strip_injected;
 use folklore_store::example::{Example, Sample, Template};
 
 use super::*;
-use crate::privacy::sanitize::strip_injected;
 
 fn example(task: &str, answer: &str) -> Example {
     Example::new(Situation::new(task), answer.to_owned(), None)

@@ -6,18 +6,16 @@ use std::{
     sync::Arc,
 };
 
+use folklore_privacy::is_automatic;
 use folklore_protocol::{BankId, Lesson, LessonId};
 use folklore_store::catalogue::VersionOverride;
 
 use crate::{
-    privacy::sanitize::is_automatic,
-    recall::{
-        Approvals, Library,
-        decisions::Decisions,
-        fallback_cache::{HeldVersion, Plan},
-        proposals::Freeze,
-        results::may_be_persons_word,
-    },
+    Approvals, Library,
+    decisions::Decisions,
+    fallback_cache::{HeldVersion, Plan},
+    proposals::Freeze,
+    results::may_be_persons_word,
 };
 
 /// Whether a version lets an earlier one take its place, from least to most.

@@ -1,10 +1,10 @@
 //! Finds the text in a step that says what an agent is doing.
 
 use folklore_fixes::{ToolKind, step::StepKind};
+use folklore_workspace::tool_call;
 use serde_json::{Map, Value};
 
 use super::source;
-use crate::workspace::tool_call;
 
 /// The open items of a plan that are searched at one call. Later ones follow when the plan is updated.
 const MAX_PLAN_ITEMS: usize = 4;
@@ -16,7 +16,7 @@ const CLOSED_STATES: [&str; 3] = ["completed", "cancelled", "deleted"];
 
 /// What an agent is doing, or is about to do.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Activity {
+pub enum Activity {
     Prompt(String),
     Command(String),
     Plan(Vec<String>),

@@ -1,22 +1,20 @@
 //! Gives a fleet's agent the rules that the search has not found, if all of them fit.
 //!
 //! The search still decides which rules are on the task's subject. The others are marked as
-//! [unrelated](crate::recall::Selection::unrelated), so that the run's grade does not count for them.
+//! [unrelated](crate::Selection::unrelated), so that the run's grade does not count for them.
 
 use folklore_fixes::tags::Tags;
+use folklore_scope::PLACED_TAG;
 use folklore_store::{example::agent::may_be_same, lesson_class::LessonMark};
 
-use crate::{
-    recall::{Candidate, Selector, compact, eligibility::CandidateStatus, kind_of_work::Fit},
-    scope::PLACED_TAG,
-};
+use crate::{Candidate, Selector, compact, eligibility::CandidateStatus, kind_of_work::Fit};
 
 /// The rules that are read from one bank for all of a project's agents. With this many, a task gets only its nearest.
 const MAX_RULES: usize = 128;
 
 /// An agent's rules that a selection lacks.
 #[derive(Default)]
-pub(in crate::recall) struct Remaining {
+pub(crate) struct Remaining {
     rules: Vec<Candidate>,
     /// Whether they are the versions of the agent's only rule, which every task is about.
     is_only_rule: bool,
@@ -24,7 +22,7 @@ pub(in crate::recall) struct Remaining {
 
 impl Selector<'_> {
     /// Selects the agent's remaining rules, unless they exceed the task's room or the number that the caller wants.
-    pub(in crate::recall) fn take_remaining_rules(&mut self) {
+    pub(crate) fn take_remaining_rules(&mut self) {
         let Remaining { rules, is_only_rule } = self.remaining_rules();
         let before = self.selection.injected.len();
         let count = rules.len();
@@ -36,7 +34,7 @@ impl Selector<'_> {
 
     /// Decides on the fixed lessons before any search has seen the task: the first `settled` of the selection, and the
     /// agent's rules if all of them fit. Returns those rules for [`Self::take_fixed_rules`].
-    pub(in crate::recall) fn fix_rules(&mut self, settled: usize) -> Remaining {
+    pub(crate) fn fix_rules(&mut self, settled: usize) -> Remaining {
         let unsettled = self.selection.injected.split_off(settled);
         let Remaining { rules, is_only_rule } = self.remaining_rules();
         let stopped = self.selection.stopped.len();
@@ -51,7 +49,7 @@ impl Selector<'_> {
     }
 
     /// Selects the fixed rules that the search has not found, whatever else it has.
-    pub(in crate::recall) fn take_fixed_rules(&mut self, Remaining { rules, is_only_rule }: Remaining) {
+    pub(crate) fn take_fixed_rules(&mut self, Remaining { rules, is_only_rule }: Remaining) {
         let selection = &mut self.selection;
         for rule in rules {
             let id = rule.lesson.id();

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use folklore_fixes::tags::Tags;
 
-use crate::recall::{Candidate, Selection, Selector, compact};
+use crate::{Candidate, Selection, Selector, compact};
 
 /// The size in characters of the lessons that one call's files bring. Further ones come with the next such call.
 const PATH_LESSON_CHARS: usize = 1_500;

@@ -13,7 +13,7 @@ use folklore_store::{
 };
 
 use super::{TextOrigin, phrases::Fired, similar::STRICT_FACTOR};
-use crate::recall::{
+use crate::{
     Candidate, Seen, Selector,
     audience::NEAREST_LESSONS,
     compact,
@@ -52,7 +52,7 @@ impl Selector<'_> {
     }
 
     /// Selects the lessons for a task. Apart from the first and those with a phrase in it, they must fit `room`.
-    pub(in crate::recall) fn take_nearest(&mut self, prompt: &str, room: usize) {
+    pub(crate) fn take_nearest(&mut self, prompt: &str, room: usize) {
         let Nearest { task, query, neighbors } = self.nearest(prompt);
         let before = self.selection.injected.len();
         let count = self.eligibility.audience.nearest;

@@ -1,14 +1,11 @@
 //! Keeps a package's lesson from the steps that have its words, but do not use the package.
 
 use folklore_protocol::Lesson;
+use folklore_scope::{PACKAGE_TAG, is_exception_tag, package_of};
+use folklore_workspace::UsedCode;
 
 use super::{TextOrigin, source};
-use crate::{
-    packages::{PACKAGE_TAG, package_of},
-    recall::{Selector, triggers},
-    scope::is_exception_tag,
-    workspace::used_code::UsedCode,
-};
+use crate::{Selector, triggers};
 
 impl Selector<'_> {
     /// Notes a step's code and what its programs have printed. Returns the code, unless no lesson is for a package.
@@ -41,7 +38,7 @@ impl Selector<'_> {
     }
 
     /// Whether a package's lesson has its phrase only in other code, a search, a document or a removed line.
-    pub(in crate::recall) fn is_only_mentioned(&self, lesson: &Lesson) -> bool {
+    pub(crate) fn is_only_mentioned(&self, lesson: &Lesson) -> bool {
         let is_unused = || self.used_text.as_ref().is_some_and(|text| !triggers::has_phrase_in(lesson, text));
         package_of(lesson).is_some() && (self.is_uninvolved(lesson) || is_unused())
     }

@@ -4,19 +4,17 @@ use std::cmp::Reverse;
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::LessonId;
+use folklore_scope::PACKAGE_TAG;
 use folklore_store::sameness::identity;
 
-use crate::{
-    packages::PACKAGE_TAG,
-    recall::{Candidate, Seen, Selector, folding::Wordings},
-};
+use crate::{Candidate, Seen, Selector, folding::Wordings};
 
 /// The lessons that phrases may bring with one event of a run.
 const MAX_FIRED: usize = 3;
 
 /// Where a text comes from.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum TextOrigin {
+pub enum TextOrigin {
     Prompt,
     Command,
     /// What the agent writes into a file. That can go against the user's word, but is no error or command.
@@ -30,7 +28,7 @@ pub(crate) enum TextOrigin {
 }
 
 /// A lesson with the phrase that brought it up.
-pub(in crate::recall) struct Fired {
+pub(crate) struct Fired {
     pub candidate: Candidate,
     pub phrase: String,
 }
@@ -58,7 +56,7 @@ impl Selector<'_> {
 
     /// Selects the lessons that have a phrase in `text`, each once in a conversation. Returns whether any lesson has
     /// one, even if it was given before, so that no weaker match takes its place.
-    pub(in crate::recall) fn take_triggered(&mut self, text: &str, place: TextOrigin) -> bool {
+    pub(crate) fn take_triggered(&mut self, text: &str, place: TextOrigin) -> bool {
         let limit = if self.eligibility.audience.is_limited { self.eligibility.audience.matches } else { MAX_FIRED };
         self.take_fired(&self.triggered_for_agent(text, place), limit)
     }
@@ -77,7 +75,7 @@ impl Selector<'_> {
 
     /// Like [`Self::take_triggered`], for the task of a briefing. A project's briefing is the same with or without
     /// hooks: a task may name several subjects, and the longest phrase need not be its main one.
-    pub(in crate::recall) fn take_triggered_by_task(&mut self, task: &str) -> bool {
+    pub(crate) fn take_triggered_by_task(&mut self, task: &str) -> bool {
         if self.eligibility.projects.is_empty() {
             return self.take_triggered(task, TextOrigin::Prompt);
         }
@@ -101,7 +99,7 @@ impl Selector<'_> {
     }
 
     /// The lessons that have a phrase in `text`, whether or not the conversation has seen them.
-    pub(in crate::recall) fn triggered(&self, text: &str, place: TextOrigin) -> Vec<Fired> {
+    pub(crate) fn triggered(&self, text: &str, place: TextOrigin) -> Vec<Fired> {
         let mut hits = self.phrase_hits(text, |phrase| belongs(phrase, place));
         match place {
             TextOrigin::Prompt | TextOrigin::Command => {

@@ -1,28 +1,26 @@
 //! Gives an agent the parts of its playbook: its own and its tools' whatever the task, and a host's when it goes there.
 //!
 //! Each [place](Place) is looked up by its tag, so the number of other places costs nothing. The lessons are marked as
-//! [unrelated](crate::recall::Selection::unrelated): no trial withholds a part, and a run's grade counts for none.
+//! [unrelated](crate::Selection::unrelated): no trial withholds a part, and a run's grade counts for none.
 
 use std::cmp::Reverse;
 
 use folklore_fixes::tags::Tags;
 use folklore_protocol::Lesson;
+use folklore_scope::{Host, PLACED_TAG, Place, ToolSet, USUAL_HOST_TAG};
 use folklore_store::{
     example::agent::may_be_same,
     lesson_class::{Classified, LessonMark},
 };
 
-use crate::{
-    recall::{Candidate, Selection, Selector, kind_of_work::work_tags},
-    scope::{Host, PLACED_TAG, Place, ToolSet, USUAL_HOST_TAG},
-};
+use crate::{Candidate, Selection, Selector, kind_of_work::work_tags};
 
 /// The lessons that are read from one bank for all of a project's agents, and for one place.
 const MAX_LESSONS: usize = 1_024;
 const MAX_OF_PLACE: usize = 128;
 
 /// Decides which hosts' parts a run begins with.
-pub(crate) struct UsualHosts<'a> {
+pub struct UsualHosts<'a> {
     /// Those that this site has counted. Until it has, the parts' writers say which are usual.
     pub counted: Option<Vec<Host>>,
     /// The hosts that the task links to. If it has any, the run begins with no other host's parts.
@@ -56,7 +54,7 @@ impl Selector<'_> {
     }
 
     /// Whether a lesson comes with the playbook, and so must not take a place among the lessons for a task.
-    pub(in crate::recall) fn comes_with_playbook(&self, lesson: &Lesson) -> bool {
+    pub(crate) fn comes_with_playbook(&self, lesson: &Lesson) -> bool {
         let audience = &self.eligibility.audience;
         (audience.gets_playbook && lesson.class().is_playbook_part())
             || (audience.gets_places && lesson.tags.has(PLACED_TAG))

@@ -2,22 +2,20 @@
 
 use std::cmp::Reverse;
 
+use folklore_banks::Shards;
 use folklore_fixes::{
     Analysis, ToolError,
     tags::{ERROR_PREFIX, RECOVERY},
 };
 use folklore_protocol::BankId;
+use folklore_scope::package_of;
 use folklore_store::{
     catalogue::{Hit, Listed, Query, QueryOptions, RemoteHits},
     search::recall::Scored,
 };
 
 use super::{covered_error, other_name::quotes_other_name};
-use crate::{
-    banks::shards::Shards,
-    packages::package_of,
-    recall::{Candidate, Selector, extracted_fix::ExtractedFix, package_banks, support, tag_cache::CANDIDATES},
-};
+use crate::{Candidate, Selector, extracted_fix::ExtractedFix, package_banks, support, tag_cache::CANDIDATES};
 
 /// The lessons with an error's tag that the catalogue returns without a ranking.
 const UNRANKED_CANDIDATES: usize = 8;

@@ -11,7 +11,7 @@ use folklore_protocol::BankId;
 use folklore_store::{sameness::identity, search::recall::Scored};
 
 use super::activity::Activity;
-use crate::recall::{Candidate, Selection, Selector, compact, triggers};
+use crate::{Candidate, Selection, Selector, compact, triggers};
 
 /// The best scores whose median shows what a bank scores by chance.
 const COMPARED_SCORES: usize = 24;

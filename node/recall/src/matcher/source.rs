@@ -3,10 +3,9 @@
 use std::sync::LazyLock;
 
 use folklore_fixes::ToolKind;
+use folklore_workspace::tool_call;
 use regex::Regex;
 use serde_json::{Map, Value};
-
-use crate::workspace::tool_call;
 
 /// The arguments by which a tool is known to work on files.
 const FILE_ARGUMENTS: &str =

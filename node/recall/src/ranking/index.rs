@@ -6,19 +6,17 @@ use std::{
     time::Instant,
 };
 
+use folklore_api::ApiResult;
 use folklore_fixes::tags::{CORRECTION, Tags};
 use folklore_protocol::{BankId, Basis, LessonId, State};
 
 use super::order::{Order, RankEntry, Section, Tier};
 use crate::{
-    api::ApiResult,
-    recall::{
-        Library,
-        record_cursor::{Changes, RecordCursor},
-        relevance::briefing_score,
-        reports::totals_in,
-        support,
-    },
+    Library,
+    record_cursor::{Changes, RecordCursor},
+    relevance::briefing_score,
+    reports::totals_in,
+    support,
 };
 
 /// After more new records than this, all lessons are ranked again, which can be done in the background.

@@ -5,19 +5,17 @@ use std::{
     collections::{BTreeMap, BTreeSet, HashMap, VecDeque},
 };
 
+use folklore_api::ReportCounts;
 use folklore_fixes::tags::{CORRECTION, DECISION, FACT, Tags};
 use folklore_protocol::{AuthorId, Lesson, LessonId, LessonKind};
+use folklore_scope::{PATHS_TAG, PLACED_TAG};
+use folklore_workspace::notes::STANDING;
 
-use crate::{
-    api::ReportCounts,
-    recall::relevance::is_mostly_irrelevant,
-    scope::{PATHS_TAG, PLACED_TAG},
-    workspace::notes::STANDING,
-};
+use crate::relevance::is_mostly_irrelevant;
 
 /// The part of a briefing that a lesson competes for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::recall) enum Section {
+pub(crate) enum Section {
     Rules,
     Facts,
     /// Imported notes that their client would load into every conversation.

@@ -1,14 +1,13 @@
 //! Words a lesson's finding and its remedy for a person. Commands are in backticks.
 
+use folklore_api::short_id;
 use folklore_protocol::{LessonId, results::Finding};
 use folklore_store::storage::bank::BankInfo;
 
-use crate::api::short_id;
-
-pub(crate) const HOW_TO_GRADE: &str = "end runs with an outcome, as in `folklore end RUN --outcome success` or with \
+pub const HOW_TO_GRADE: &str = "end runs with an outcome, as in `folklore end RUN --outcome success` or with \
     the gateway's header Folklore-Outcome";
 
-pub(crate) fn summary(finding: Finding, is_stopped: bool) -> &'static str {
+pub fn summary(finding: Finding, is_stopped: bool) -> &'static str {
     match finding {
         Finding::Helps => "It helps: runs pass more often with it than without it.",
         Finding::Hurts if is_stopped => "It hurts, and was disabled: runs pass less often with it than without it.",
@@ -21,7 +20,7 @@ pub(crate) fn summary(finding: Finding, is_stopped: bool) -> &'static str {
 }
 
 /// What to do about a bad or contested finding.
-pub(crate) fn remedy(finding: Finding, is_stopped: bool, lesson: &LessonId) -> Option<String> {
+pub fn remedy(finding: Finding, is_stopped: bool, lesson: &LessonId) -> Option<String> {
     let lesson = lesson.to_string();
     let id = short_id(&lesson);
     let (edit, remove) = (format!("`folklore edit {id}`"), format!("`folklore remove {id}`"));
@@ -36,17 +35,17 @@ pub(crate) fn remedy(finding: Finding, is_stopped: bool, lesson: &LessonId) -> O
     })
 }
 
-pub(crate) fn how_to_start_trials(bank: &BankInfo) -> String {
+pub fn how_to_start_trials(bank: &BankInfo) -> String {
     format!("have the bank's owner run `folklore bank policy {} --trials on`", bank_argument(bank))
 }
 
 /// A bank's name for a command. A ticket supplies the name, and the command is pasted into a shell.
-pub(crate) fn bank_argument(bank: &BankInfo) -> &str {
+pub fn bank_argument(bank: &BankInfo) -> &str {
     if is_plain_argument(&bank.name) { &bank.name } else { "BANK" }
 }
 
 /// Whether a shell passes `text` on as it is, and no command takes it for an option.
-pub(crate) fn is_plain_argument(text: &str) -> bool {
+pub fn is_plain_argument(text: &str) -> bool {
     text.starts_with(|first: char| first.is_ascii_alphanumeric())
         && text.chars().all(|it| it.is_ascii_alphanumeric() || "-_.".contains(it))
 }

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use folklore_api::ConflictKind;
 use folklore_protocol::{BankId, Lesson, LessonId};
 use folklore_store::{catalogue::Catalogue, storage::bank::Store};
 use parking_lot::Mutex;
@@ -10,21 +11,21 @@ use super::{
     contenders::{Contenders, MAX_COMPARED},
     suspects::Suspects,
 };
-use crate::{api::ConflictKind, recall::conflicts::has_same_advice};
+use crate::conflicts::has_same_advice;
 
 /// A lesson's part in a conflict.
 #[derive(Clone)]
-pub(crate) struct Party {
-    pub kind: ConflictKind,
+pub struct Party {
+    pub(crate) kind: ConflictKind,
     /// The lessons that it is to be compared with, ascending.
     pub others: Vec<LessonId>,
 }
 
-pub(crate) type Parties = BTreeMap<LessonId, Party>;
+pub type Parties = BTreeMap<LessonId, Party>;
 
 /// Keeps each bank's conflicts up to date, because `list`, `status` and the dashboard ask for them all the time.
 #[derive(Default)]
-pub(crate) struct Conflicts(Mutex<BTreeMap<BankId, BankConflicts>>);
+pub struct Conflicts(Mutex<BTreeMap<BankId, BankConflicts>>);
 
 #[derive(Default)]
 struct BankConflicts {
@@ -35,7 +36,7 @@ struct BankConflicts {
 }
 
 impl Conflicts {
-    pub(in crate::recall) fn of(&self, store: &Store, catalogue: &Catalogue, bank: &BankId) -> Arc<Parties> {
+    pub(crate) fn of(&self, store: &Store, catalogue: &Catalogue, bank: &BankId) -> Arc<Parties> {
         let mut banks = self.0.lock();
         let known = banks.entry(*bank).or_default();
         let revision = Some(catalogue.revision());

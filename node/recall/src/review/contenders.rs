@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use folklore_protocol::{Assessment, BankId, Basis, Lesson, LessonId, State};
 use folklore_store::catalogue::Catalogue;
 
-use crate::recall::{Candidate, conflicts};
+use crate::{Candidate, conflicts};
 
 /// The rivals, the latest rules of one project, or the latest lessons for one phrase, that are compared with each other.
 pub(super) const MAX_COMPARED: usize = 64;

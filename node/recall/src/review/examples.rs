@@ -2,14 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use folklore_api::{Check, short_id};
+use folklore_formats::brief;
 use folklore_protocol::{BankId, LessonId};
 
 use super::Review;
-use crate::{
-    api::{Check, short_id},
-    privacy::sanitize::brief,
-    recall::examples::corrected::{CorrectedAnswer, ScanAge},
-};
+use crate::examples::corrected::{CorrectedAnswer, ScanAge};
 
 /// Why an example is in the queue.
 pub(super) struct Doubt {

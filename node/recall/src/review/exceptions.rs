@@ -1,17 +1,15 @@
-//! Tells the operator what has become of the shared rules beneath a site's [exceptions](crate::recall::site_exceptions).
+//! Tells the operator what has become of the shared rules beneath a site's [exceptions](crate::site_exceptions).
 
 use std::collections::BTreeSet;
 
+use folklore_api::short_id;
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, History, Lesson, LessonId};
+use folklore_scope::personal::bank_tag;
 use folklore_store::{example::agent::may_be_same, lesson_class::LessonMark};
 
 use super::Review;
-use crate::{
-    api::short_id,
-    privacy::personal::bank_tag,
-    recall::{Candidate, rules::written_ms, triggers},
-};
+use crate::{Candidate, rules::written_ms, triggers};
 
 /// What is in the shared bank now, in place of the rules that an exception names.
 pub(super) enum SharedRule {

@@ -1,13 +1,11 @@
-//! Tells a person which [leftovers](crate::recall::leftovers) to read, and what to do about them.
+//! Tells a person which [leftovers](crate::leftovers) to read, and what to do about them.
 
+use folklore_api::{ApiResult, Check, short_id};
 use folklore_protocol::LessonId;
 use folklore_store::storage::bank::BankInfo;
 
 use super::Review;
-use crate::{
-    api::{ApiResult, Check, short_id},
-    recall::leftovers::Leftover,
-};
+use crate::leftovers::Leftover;
 
 /// The leftovers that `doctor` names. The rest are only counted.
 const MAX_NAMED: usize = 10;

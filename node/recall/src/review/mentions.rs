@@ -7,7 +7,7 @@ use folklore_fixes::tags::{CORRECTION, Tags};
 use folklore_protocol::{Lesson, LessonId};
 
 use super::contenders::Contenders;
-use crate::recall::{
+use crate::{
     conflicts::may_conflict,
     triggers::{self, comparable},
 };

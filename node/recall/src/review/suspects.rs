@@ -11,7 +11,7 @@ use super::{
     contenders::{Contenders, MAX_COMPARED},
     mentions::Mentions,
 };
-use crate::recall::{
+use crate::{
     conflicts::share_scope,
     record_cursor::{Changes, RecordCursor},
     triggers,

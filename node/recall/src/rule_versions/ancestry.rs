@@ -8,11 +8,11 @@ use folklore_protocol::LessonId;
 const MAX_EARLIER_VERSIONS: usize = 32;
 
 /// A rule and its earlier versions. The rule comes first, and every version comes before its parents.
-pub(in crate::recall) struct Ancestry {
+pub(crate) struct Ancestry {
     pub versions: Vec<Version>,
 }
 
-pub(in crate::recall) struct Version {
+pub(crate) struct Version {
     pub id: LessonId,
     /// The positions of the versions that it has directly replaced. A restored copy has only its original.
     pub parents: Vec<usize>,

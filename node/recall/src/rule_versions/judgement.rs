@@ -30,13 +30,13 @@ const MAX_COMPARISONS: usize = 4;
 /// The replacements that are followed to find those. Another site may write versions that have hardly any runs.
 const MAX_REPLACEMENTS: usize = 12;
 /// A fall must show in so many of a version's first runs. A later one has another cause, such as a changed policy.
-pub(in crate::recall) const OPENING_RUNS: u64 = 32;
+pub(crate) const OPENING_RUNS: u64 = 32;
 
 /// The graded runs of each site that has any.
-pub(in crate::recall) type SiteRates = BTreeMap<AuthorId, PassRate>;
+pub(crate) type SiteRates = BTreeMap<AuthorId, PassRate>;
 
 #[derive(Clone, Default)]
-pub(in crate::recall) struct VersionResults {
+pub(crate) struct VersionResults {
     pub rates: SiteRates,
     /// Its pass rate fell while its text stayed the same.
     pub has_declined: bool,
@@ -44,7 +44,7 @@ pub(in crate::recall) struct VersionResults {
 
 /// The graded runs of a rule's earlier versions.
 #[derive(Debug, Default)]
-pub(crate) struct EarlierRuns {
+pub struct EarlierRuns {
     pub all: PassRate,
     /// Those of the nearest versions that together have [`INHERITED_RUNS`].
     latest: PassRate,
@@ -52,7 +52,7 @@ pub(crate) struct EarlierRuns {
 
 impl EarlierRuns {
     /// A run may have had both parts of a merge. So each site counts for one line of versions: its busiest.
-    pub(in crate::recall) fn of(ancestry: &Ancestry, results: &[VersionResults]) -> Self {
+    pub(crate) fn of(ancestry: &Ancestry, results: &[VersionResults]) -> Self {
         let sites = BTreeSet::from_iter(results.iter().flat_map(|version| version.rates.keys()));
         let mut by_distance = vec![PassRate::default(); results.len()];
         for site in sites {
@@ -72,7 +72,7 @@ impl EarlierRuns {
 
     /// Whether a rule with these earlier runs, and with `own` for its current version, fails too often to be followed
     /// without thought. A record without any pass may come from graders that report only failures.
-    pub fn is_often_wrong(&self, own: PassRate) -> bool {
+    pub(crate) fn is_often_wrong(&self, own: PassRate) -> bool {
         let is_mended = own.runs > 0 && self.latest.runs > 0 && Difference::of(own, self.latest).lead() >= MENDED_LEAD;
         let inherited = if is_mended { PassRate::default() } else { self.latest };
         let weight = INHERITED_RUNS as f64 / inherited.runs.max(INHERITED_RUNS) as f64;
@@ -99,7 +99,7 @@ fn busiest_line(ancestry: &Ancestry, results: &[VersionResults], site: &AuthorId
 }
 
 /// The first versions, up to the last one whose results [`find_regression`] may read.
-pub(in crate::recall) fn compared_versions(ancestry: &Ancestry) -> &[Version] {
+pub(crate) fn compared_versions(ancestry: &Ancestry) -> &[Version] {
     let mut last = 0;
     for _ in 0..MAX_REPLACEMENTS {
         let parents = ancestry.versions[..=last].iter().flat_map(|version| &version.parents);
@@ -110,7 +110,7 @@ pub(in crate::recall) fn compared_versions(ancestry: &Ancestry) -> &[Version] {
 
 /// The nearest earlier version since whose replacement the pass rate is clearly lower. `opening` gives the first runs
 /// of the version at a position.
-pub(in crate::recall) fn find_regression(
+pub(crate) fn find_regression(
     ancestry: &Ancestry,
     results: &[VersionResults],
     opening: impl Fn(usize) -> SiteRates,

@@ -1,15 +1,16 @@
 //! Recognises an agent's own calls of Folklore.
 
 use folklore_protocol::Lesson;
-use folklore_store::run::Step;
-
-use crate::recall::triggers::{comparable, has_words};
+use folklore_store::{
+    phrases::{comparable, has_words},
+    run::Step,
+};
 
 /// The start of a lesson that identifies it in the call that taught it.
 const QUOTED_WORDS: usize = 8;
 
 /// Whether a call rates lessons or reports on them.
-pub(crate) fn is_reporting(action: &str) -> bool {
+pub fn is_reporting(action: &str) -> bool {
     ["folklore rate", "folklore__feedback", "folklore_feedback", "folklore-feedback"]
         .iter()
         .any(|name| action.contains(name))
@@ -26,7 +27,7 @@ pub(super) fn calls_folklore(action: &str) -> bool {
 }
 
 /// Whether an agent wrote the lesson in one of its steps.
-pub(crate) fn has_taught(steps: &[&Step], lesson: &Lesson) -> bool {
+pub fn has_taught(steps: &[&Step], lesson: &Lesson) -> bool {
     let start = comparable(&lesson.content.split_whitespace().take(QUOTED_WORDS).collect::<Vec<_>>().join(" "));
     let mut calls = steps.iter().filter(|step| is_teaching(&step.action));
     calls.any(|step| has_words(&comparable(&step.action), &start))

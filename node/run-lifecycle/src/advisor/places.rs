@@ -3,18 +3,16 @@
 use std::collections::BTreeSet;
 
 use folklore_protocol::LessonId;
+use folklore_recall::{BUDGET, Seen, Selection, UsualHosts, compact};
+use folklore_scope::{Host, HostDigest};
 use folklore_store::lesson_class::Classified;
 
 use super::{AdviceSearch, Advisor, Occasion};
-use crate::{
-    recall::{BUDGET, Seen, Selection, UsualHosts, compact},
-    scope::{Host, HostDigest},
-};
 
 /// The size of the block that a run begins with. It holds the playbooks of three sites, until those are merged.
-pub(crate) const PLAYBOOK_BUDGET: usize = 24_000;
+pub const PLAYBOOK_BUDGET: usize = 24_000;
 /// The size of all parts that one run gets, however many hosts it visits.
-pub(crate) const RUN_BUDGET: usize = 96_000;
+pub const RUN_BUDGET: usize = 96_000;
 
 impl Advisor<'_> {
     /// What the run lacks of the parts that it begins with.

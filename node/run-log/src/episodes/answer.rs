@@ -1,25 +1,21 @@
 //! Commits the lesson that a model wrote for an episode.
 
+use folklore_api::{ApiError, ApiResult, SupersedeResponse, UsageCounts};
+use folklore_formats::brief;
+use folklore_ingest::{Replaced, Role, Stated};
+use folklore_privacy::{CODING, Supplied};
 use folklore_protocol::{Evidence, LessonId, Verdict};
+use folklore_recall::triggers;
+use folklore_scope::StatedScope;
 use folklore_store::{learn::Draft, run::Run};
 
 use super::{Episode, EpisodeState, Episodes, draft::draft};
-use crate::{
-    api::{ApiError, ApiResult, SupersedeResponse, UsageCounts},
-    learning::teaching::{Replaced, Role, Stated},
-    privacy::{
-        run_policy::CODING,
-        sanitize::{Supplied, brief},
-    },
-    recall::triggers,
-    scope::StatedScope,
-};
 
 /// A lesson is read by many agents, and several must fit one briefing.
 const MAX_CONTENT_CHARS: usize = 1_000;
 
 /// A model's lesson for an episode.
-pub(crate) struct Authored<'a> {
+pub struct Authored<'a> {
     pub content: &'a str,
     /// `agent`, or the name of a background model.
     pub author: &'a str,
@@ -162,7 +158,7 @@ impl Episodes {
 }
 
 /// The error for an episode that does not exist, or that the caller may not see.
-pub(crate) fn unknown_episode(id: &str) -> ApiError {
+pub fn unknown_episode(id: &str) -> ApiError {
     ApiError::not_found(format!(
         "there is no episode '{}': use the id after 'episode=' in Folklore's request",
         brief(id)

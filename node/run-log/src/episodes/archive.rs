@@ -2,11 +2,11 @@
 
 use std::{fs, path::PathBuf, time::Duration};
 
+use folklore_config::private_files::{self as files, FileError};
+use folklore_pacing::timing;
+use folklore_store::integrity;
+
 use super::record::{Episode, HALF_ID_CHARS, half_id};
-use crate::{
-    config::private_files::{self as files, FileError},
-    integrity, timing,
-};
 
 const MAX_EPISODES: usize = 2_000;
 const MAX_AGE: Duration = Duration::from_secs(30 * 24 * 3600);

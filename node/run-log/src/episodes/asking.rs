@@ -1,17 +1,15 @@
 //! Decides which errors are worth a request for a lesson, or for the revision of one.
 
+use folklore_api::{ApiResult, Reason};
 use folklore_fixes::{Analysis, CauseKind, Episode as Found, EpisodeEnd, Progress, ToolKind};
 use folklore_protocol::{BankId, Lesson, LessonDraft, LessonId, Verdict};
+use folklore_scope::environment;
+use folklore_stats::Recurrence;
 use folklore_store::run::Step;
 
 use super::{
     Episode, EpisodeState, Episodes, Request, StepContext, Watch,
     trial::{self, ToolCall},
-};
-use crate::{
-    api::{ApiResult, Reason},
-    environment,
-    stats::errors::Recurrence,
 };
 
 /// The conversations that make an error a recurring one.
@@ -223,7 +221,7 @@ fn fix_result(watch: &Watch, found: &Found, lesson: &LessonDraft) -> FixResult {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::learning::episodes::fixtures::*;
+    use crate::episodes::fixtures::*;
 
     #[test]
     fn an_unresolved_error_is_asked_about_once_it_recurs() {

@@ -2,14 +2,15 @@
 
 use std::cell::RefCell;
 
+use folklore_api::ApiResult;
+
 use super::{Episodes, StepContext};
-use crate::api::ApiResult;
 
 type Write = Box<dyn FnOnce(&Episodes) -> ApiResult<()> + Send>;
 
 /// The durable writes that one step calls for, in order.
 #[derive(Default)]
-pub(crate) struct DeferredWrites(RefCell<Vec<Write>>);
+pub struct DeferredWrites(RefCell<Vec<Write>>);
 
 impl DeferredWrites {
     pub fn push(&self, write: impl FnOnce(&Episodes) -> ApiResult<()> + Send + 'static) {

@@ -5,14 +5,12 @@ use folklore_fixes::{
     lesson_text::{FixCondition, RULE_CONDITION},
     tags::{CORRECTION, EPISODE, NEEDS_PREFIX, RECOVERY, TEMPORARY},
 };
+use folklore_ingest::{add_expiry, links, sounds_temporary, title};
 use folklore_protocol::{LessonDraft, LessonKind, MAX_TAG_BYTES};
+use folklore_recall::ran;
 use folklore_store::run::one_line;
 
 use super::{Episode, record::EpisodeError};
-use crate::{
-    learning::teaching::{add_expiry, links, sounds_temporary, title},
-    recall::ran,
-};
 
 /// A shorter error line may occur in advice by chance.
 const MIN_QUOTE_BYTES: usize = 20;

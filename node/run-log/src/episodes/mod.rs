@@ -4,48 +4,45 @@
 //! A caller reports each step with its [`StepContext`], and passes on the request that may come back. Nothing here knows
 //! how the agent is connected. All calls block.
 
-mod answer;
+pub(crate) mod answer;
 mod archive;
 mod asking;
-mod deferred;
+pub(crate) mod deferred;
 mod draft;
 #[cfg(test)]
 mod fixtures;
-mod record;
+pub(crate) mod record;
 mod request;
 pub(crate) mod trial;
 mod upkeep;
-mod watch;
+pub(crate) mod watch;
 
 use std::{cmp::Reverse, collections::BTreeMap, path::Path, sync::Arc};
 
+use folklore_api::{ApiResult, OtherBanks, Reason, UsageCounts};
+use folklore_config::private_files;
 use folklore_fixes::{Dismissal, EPISODE_STEPS, Progress};
+use folklore_ingest::{Ingest, Teacher};
 use folklore_protocol::{BankId, LessonId, Verdict};
+use folklore_recall::Audience;
+use folklore_stats::learnable_tags;
 use folklore_store::run::{Run, Step};
 
 use self::archive::Archive;
 pub(crate) use self::{
-    answer::{Authored, unknown_episode},
     deferred::DeferredWrites,
     record::{Episode, EpisodeState},
     watch::Watch,
 };
-use super::{ingest::Ingest, teaching::Teacher};
-use crate::{
-    api::{ApiResult, OtherBanks, Reason, UsageCounts},
-    config::private_files,
-    recall::Audience,
-    stats::errors::learnable_tags,
-};
 
 /// The directory in a home.
-pub(crate) const DIR: &str = "episodes";
+pub const DIR: &str = "episodes";
 /// The requests that one conversation may get, its subagents included. It also limits the episodes of an open run.
-pub(crate) const MAX_REQUESTS: usize = 3;
+pub const MAX_REQUESTS: usize = 3;
 
 /// The episode service. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Episodes(Arc<Inner>);
+pub struct Episodes(Arc<Inner>);
 
 struct Inner {
     ingest: Ingest,
@@ -54,7 +51,7 @@ struct Inner {
 }
 
 /// The conversation that a step belongs to.
-pub(crate) struct StepContext<'a> {
+pub struct StepContext<'a> {
     pub conversation: &'a str,
     pub agent: &'a str,
     /// The bank that gets its lessons.
@@ -72,7 +69,7 @@ pub(crate) struct StepContext<'a> {
 }
 
 /// A request for a lesson.
-pub(crate) struct Request {
+pub struct Request {
     pub episode: String,
     /// The text for the agent.
     pub note: String,
@@ -249,7 +246,7 @@ impl<'a> StepContext<'a> {
     }
 
     /// The scene of a recorded run, whose agent is not asked.
-    pub fn of_run(bank: BankId, conversation: &'a str, run: &'a Run) -> Self {
+    pub(crate) fn of_run(bank: BankId, conversation: &'a str, run: &'a Run) -> Self {
         let projects = run.tags.iter().filter(|tag| tag.starts_with(folklore_fixes::tags::PROJECT_PREFIX)).cloned();
         let audience = Audience { projects: projects.collect(), ..Audience::new(Some(bank), OtherBanks::None) };
         Self {

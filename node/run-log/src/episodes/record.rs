@@ -1,12 +1,12 @@
 //! An episode as it is stored until a model has written its lesson.
 
 use folklore_fixes::{Cause, EpisodeEnd};
+use folklore_ingest::links;
 use folklore_protocol::{BankId, LessonId};
 use folklore_store::run::{Step, elide, one_line, shorten};
 use serde::{Deserialize, Serialize};
 
 use super::{StepContext, Watch};
-use crate::learning::teaching::links;
 
 /// Steps that are kept after the failure: the last ones, which hold the fix.
 const MAX_CHANGES: usize = 8;
@@ -19,7 +19,7 @@ pub(super) const HALF_ID_CHARS: usize = 6;
 
 /// Something that a model can write a lesson about. Its texts are as redacted as its conversation's.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Episode {
+pub struct Episode {
     pub id: String,
     pub conversation: String,
     pub agent: String,
@@ -33,7 +33,7 @@ pub(crate) struct Episode {
     /// The failure, the changes and the success; or the last steps up to the user's words.
     pub steps: Vec<Step>,
     /// The hosts and URLs of the agent's recent commands and the user's recent turns.
-    pub links: Vec<String>,
+    pub(crate) links: Vec<String>,
     /// The lesson that the answer replaces, and its bank.
     pub revises: Option<(LessonId, BankId)>,
     pub state: EpisodeState,
@@ -41,7 +41,7 @@ pub(crate) struct Episode {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum EpisodeState {
+pub enum EpisodeState {
     Open,
     /// A background author found nothing reusable.
     Declined,
@@ -50,29 +50,29 @@ pub(crate) enum EpisodeState {
 
 /// The stored form of a [`Cause`] and its episode.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct EpisodeError {
+pub struct EpisodeError {
     /// The tag under which it is counted.
     pub id: String,
     /// As the tool printed it. It never goes into a lesson.
     pub line: String,
     pub exact: Wording,
     /// The error without `names`.
-    pub general: Option<Wording>,
-    pub names: Vec<String>,
+    pub(crate) general: Option<Wording>,
+    pub(crate) names: Vec<String>,
     /// The program and subcommand that failed.
-    pub subject: String,
-    pub passing_tag: Option<String>,
+    pub(crate) subject: String,
+    pub(crate) passing_tag: Option<String>,
     /// Whether it also occurred without the agent's changes.
-    pub was_broken: bool,
+    pub(crate) was_broken: bool,
     /// Whether no step showed what became of it, so that only the agent can say.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub is_unresolved: bool,
+    pub(crate) is_unresolved: bool,
 }
 
 /// A normalised error and its tag.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Wording {
-    pub tag: String,
+pub struct Wording {
+    pub(crate) tag: String,
     pub text: String,
 }
 
@@ -136,7 +136,7 @@ impl Episode {
     }
 
     /// Whether it is about an error that no step was seen to get past.
-    pub fn is_unresolved(&self) -> bool {
+    pub(crate) fn is_unresolved(&self) -> bool {
         self.error.as_ref().is_some_and(|error| error.is_unresolved)
     }
 

@@ -2,11 +2,12 @@
 
 use std::sync::LazyLock;
 
+use folklore_api::short_id;
+use folklore_privacy::REQUEST_START;
 use folklore_store::run::Step;
 use regex::Regex;
 
 use super::Episode;
-use crate::{api::short_id, privacy::sanitize::REQUEST_START};
 
 /// A longer turn is a task or a pasted document.
 const MAX_STATEMENT_BYTES: usize = 600;

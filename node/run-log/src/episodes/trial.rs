@@ -4,11 +4,11 @@ use std::sync::OnceLock;
 
 use folklore_fixes::{Analysis, CauseKind, ToolKind, applies_fix, same_goal, tags::Tags};
 use folklore_protocol::{Lesson, LessonDraft, Verdict};
+use folklore_recall::{covered_error, triggers::has_phrase_in};
 use folklore_store::catalogue::NameMatcher;
 use serde::{Deserialize, Serialize};
 
 use super::Episodes;
-use crate::recall::{covered_error, triggers::has_phrase_in};
 
 /// A result this many steps after the error is no longer attributed to the lesson.
 const MAX_TRIAL_STEPS: u32 = 50;
@@ -16,7 +16,7 @@ const MAX_TRIAL_STEPS: u32 = 50;
 const MAX_ECHO_WORDS: usize = 200;
 
 /// A finished tool call, parsed once for recording, rating and recall.
-pub(crate) struct ToolCall<'a> {
+pub struct ToolCall<'a> {
     pub action: &'a str,
     pub observation: &'a str,
     pub analysis: Analysis,
@@ -57,7 +57,7 @@ impl<'a> ToolCall<'a> {
 /// The progress of an injected lesson towards a rating.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Trial {
+pub enum Trial {
     /// The lesson's error has not occurred.
     Waiting,
     Failed(OpenFailure),
@@ -66,7 +66,7 @@ pub(crate) enum Trial {
 
 /// An occurrence of the lesson's error that no later step has settled.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct OpenFailure {
+pub struct OpenFailure {
     step: u32,
     action: String,
     /// The tag of the error.
@@ -91,7 +91,7 @@ impl Trial {
     }
 
     /// The state after `call`, which is step `n`, if it changes.
-    pub fn advance(&self, lesson: &LessonDraft, n: u32, call: &ToolCall<'_>) -> Option<Self> {
+    pub(crate) fn advance(&self, lesson: &LessonDraft, n: u32, call: &ToolCall<'_>) -> Option<Self> {
         match self {
             Self::Rated(_) => None,
             Self::Failed(open) if n.saturating_sub(open.step) <= MAX_TRIAL_STEPS => open.advance(lesson, call),
@@ -206,7 +206,7 @@ pub(super) fn follows(lesson: &LessonDraft, failed: &str, action: &str) -> bool 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::learning::episodes::fixtures::*;
+    use crate::episodes::fixtures::*;
 
     fn call((action, observation): Call) -> ToolCall<'static> {
         ToolCall::new(action, observation)

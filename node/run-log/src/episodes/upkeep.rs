@@ -1,9 +1,10 @@
 //! Keeps lessons true: ends temporary notes, and reports what errors cost.
 
+use folklore_api::ApiResult;
 use folklore_protocol::{BankId, Claim, Evidence, LessonId, Standing};
+use folklore_recall::Candidate;
 
 use super::{Episodes, StepContext};
-use crate::{api::ApiResult, recall::Candidate};
 
 impl Episodes {
     /// Ends the temporary notes about the commands that have now `passed`, given by their tags.

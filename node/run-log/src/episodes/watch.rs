@@ -3,13 +3,12 @@
 use std::collections::VecDeque;
 
 use folklore_fixes::{Analysis, EPISODE_STEPS, EpisodeTracker, ErrorSignature, Progress, same_goal};
+use folklore_ingest::unattended::refused_call;
 use folklore_store::run::Step;
-
-use crate::learning::ingest::unattended::refused_call;
 
 /// An [`EpisodeTracker`] with the texts and errors of the steps that its episodes can refer to.
 #[derive(Default)]
-pub(crate) struct Watch {
+pub struct Watch {
     tracker: EpisodeTracker,
     steps: VecDeque<(Step, Option<Analysis>)>,
     /// The index of the first of `steps`.
@@ -18,7 +17,7 @@ pub(crate) struct Watch {
 
 impl Watch {
     /// A watch that has seen `earlier`.
-    pub fn after(earlier: &[&Step]) -> Self {
+    pub(crate) fn after(earlier: &[&Step]) -> Self {
         let mut watch = Self::default();
         for step in &earlier[earlier.len().saturating_sub(EPISODE_STEPS)..] {
             watch.push(step);
@@ -55,20 +54,20 @@ impl Watch {
         self.steps.iter().rev().skip(1).find_map(|(_, failure)| failure.as_ref()?.error.as_ref())
     }
 
-    pub fn step(&self, index: usize) -> Option<&Step> {
+    pub(crate) fn step(&self, index: usize) -> Option<&Step> {
         self.parsed(index).map(|(step, _)| step)
     }
 
-    pub fn parsed(&self, index: usize) -> Option<&(Step, Option<Analysis>)> {
+    pub(crate) fn parsed(&self, index: usize) -> Option<&(Step, Option<Analysis>)> {
         self.steps.get(index.checked_sub(self.first)?)
     }
 
-    pub fn recent(&self) -> impl DoubleEndedIterator<Item = &Step> {
+    pub(crate) fn recent(&self) -> impl DoubleEndedIterator<Item = &Step> {
         self.steps.iter().map(|(step, _)| step)
     }
 
     /// The number of steps seen.
-    pub fn count(&self) -> usize {
+    pub(crate) fn count(&self) -> usize {
         self.first + self.steps.len()
     }
 }

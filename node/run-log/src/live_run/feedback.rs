@@ -1,13 +1,12 @@
 //! The feedback that a run gets while it is open.
 
+use folklore_api::{ApiResult, Approver, TimeMs};
+use folklore_events::rejection_in;
 use folklore_protocol::BankId;
 use folklore_store::run::Step;
 
 use super::LiveRun;
-use crate::{
-    api::{ApiResult, Approver, TimeMs},
-    learning::{rejection::rejection_in, run_log::session::LogEntry},
-};
+use crate::session::LogEntry;
 
 impl LiveRun<'_> {
     /// Keeps the rejection of a call whose step has passed [`Self::record`]. Call it before that step is stored, because

@@ -5,19 +5,17 @@
 use std::collections::BTreeMap;
 
 use folklore_protocol::{BankId, LessonId};
+use folklore_recall::{GivenExamples, Seen};
 use folklore_store::{example::Situation, sameness::identity};
 
 use super::LiveRun;
 use crate::{
-    learning::{
-        episodes::trial::Trial,
-        run_log::session::{LogEntry, OfferedLesson},
-    },
-    recall::{Seen, examples::GivenExamples},
+    episodes::trial::Trial,
+    session::{LogEntry, OfferedLesson},
 };
 
 /// A lesson in a reply.
-pub(crate) struct LessonInReply {
+pub struct LessonInReply {
     pub id: LessonId,
     /// Its size, if it has come only because it is similar.
     pub searched_chars: Option<usize>,

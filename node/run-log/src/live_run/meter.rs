@@ -1,26 +1,21 @@
 //! What a run has cost, and the row that the statistics keep of it.
 
+use folklore_api::{ModelTurn, TimeMs, script_id_in};
+use folklore_formats::usage::UsageByModel;
+use folklore_precedents::given_counts;
 use folklore_protocol::{BankId, Outcome};
+use folklore_stats::{EndedKind, EndedRun, LessonUses, Measured, Usage, is_tool_call};
 use folklore_store::run::Step;
+use folklore_workspace::project;
 
 use super::LiveRun;
-use crate::{
-    api::{ModelTurn, TimeMs, UsageByModel, script_id_in},
-    learning::run_log::session::{LogEntry, Session, bank_steps::BankStep},
-    precedents::given::given_counts,
-    stats::{
-        cost::{Measured, is_tool_call},
-        ended_runs::{EndedKind, EndedRun, LessonUses},
-        usage::Usage,
-    },
-    workspace::project,
-};
+use crate::session::{LogEntry, Session, bank_steps::BankStep};
 
 /// Bounds a row of the index.
 const MAX_GIVEN_EXAMPLES: usize = 10;
 
 /// A call of the model that a recorded run's agent reports.
-pub(crate) struct ReportedCall {
+pub struct ReportedCall {
     pub id: u64,
     /// The agent's number of the step before it.
     pub after_step: u32,
@@ -68,7 +63,7 @@ impl LiveRun<'_> {
 }
 
 /// What a run has cost so far. `None` if nothing was measured.
-pub(crate) fn measured(session: &Session) -> Option<Measured> {
+pub fn measured(session: &Session) -> Option<Measured> {
     let meter = &session.meter;
     let mut cost = meter.cost()?;
     if session.is_recorded() {
@@ -79,7 +74,7 @@ pub(crate) fn measured(session: &Session) -> Option<Measured> {
 }
 
 /// The row of a run that ends now. A recorded run adds what only the bank knows.
-pub(crate) fn row_of(session: &Session, id: String, bank: BankId) -> EndedRun {
+pub fn row_of(session: &Session, id: String, bank: BankId) -> EndedRun {
     let mut row = EndedRun {
         kind: EndedKind::Conversation,
         id,

@@ -5,6 +5,9 @@
 
 use std::collections::HashSet;
 
+use folklore_api::{ApiResult, TimeMs, script_id_in};
+use folklore_recall::TrialRun;
+use folklore_stats::{CostMeter, MeteredStep, RunKey};
 use folklore_store::{
     run::{MAX_STEPS, Step},
     storage::runs::log::RunInfo,
@@ -12,23 +15,15 @@ use folklore_store::{
 
 use super::{LiveRun, LiveRuns};
 use crate::{
-    api::{ApiResult, TimeMs, script_id_in},
-    learning::run_log::{
-        is_open_recorded_run, open_recorded_run_id,
-        session::{LogEntry, bank_steps::ScriptCalls},
-    },
-    recall::results::TrialRun,
-    stats::{
-        cost::{CostMeter, MeteredStep},
-        run_ledger::RunKey,
-    },
+    is_open_recorded_run, open_recorded_run_id,
+    session::{LogEntry, bank_steps::ScriptCalls},
 };
 
 /// The text of all calls that one run's scripts have made. The run's state has them in memory.
 const MAX_INNER_BYTES: usize = 16 * 1024 * 1024;
 
 /// The id of the file that a recorded run has while it is open.
-pub(crate) fn file_id(run: &RunInfo) -> String {
+pub fn file_id(run: &RunInfo) -> String {
     open_recorded_run_id(&TrialRun::of(run).key.id)
 }
 

@@ -5,19 +5,17 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use folklore_api::ApiResult;
+use folklore_precedents::Listing;
+use folklore_privacy::PromptAndTools;
 use folklore_protocol::BankId;
+use folklore_recall::Audience;
+use folklore_scope::{HostDigest, ToolFingerprints};
 
 use super::{LiveRun, LiveRuns, unlogged::Instructions};
 use crate::{
-    api::ApiResult,
-    learning::run_log::{
-        session::{LogEntry, Session},
-        setup::LoggedSetup,
-    },
-    precedents::Listing,
-    privacy::sanitize::PromptAndTools,
-    recall::Audience,
-    scope::{HostDigest, ToolFingerprints},
+    session::{LogEntry, Session},
+    setup::LoggedSetup,
 };
 
 /// The agents of one run whose tools' definitions are kept.
@@ -25,7 +23,7 @@ const MAX_AGENTS: usize = 16;
 
 /// All that is known of a run's setup.
 #[derive(Clone, Default)]
-pub(crate) struct RunSetup {
+pub struct RunSetup {
     logged: LoggedSetup,
     /// The latest last.
     instructions: Vec<Arc<Instructions>>,
@@ -33,7 +31,7 @@ pub(crate) struct RunSetup {
 
 /// What the writer is told about a run's tools.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct RunTools {
+pub struct RunTools {
     /// By their names, as JSON. Empty for a run that began before the daemon did.
     pub definitions: BTreeMap<String, String>,
     pub setup: LoggedSetup,

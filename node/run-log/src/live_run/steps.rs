@@ -2,24 +2,22 @@
 //!
 //! The route then redacts the step and those calls as its run's kind demands, and stores them.
 
+use folklore_api::{ApiResult, script_id_in};
 use folklore_formats::page::{self, Page, passwords_typed_into};
+use folklore_privacy::{TypedPassword, is_local_work, mask_pending_script, typed_by_script};
 use folklore_protocol::BankId;
+use folklore_stats::RunKey;
 use folklore_store::run::Step;
 
 use super::LiveRun;
-use crate::{
-    api::{ApiResult, script_id_in},
-    learning::run_log::session::LogEntry,
-    privacy::sanitize::{TypedPassword, is_local_work, mask_pending_script, typed_by_script},
-    stats::run_ledger::RunKey,
-};
+use crate::session::LogEntry;
 
 /// The password fields that are kept of one page.
 const MAX_FIELDS: usize = 32;
 
 /// What a route knows about a new step, beside its texts.
 #[derive(Default)]
-pub(crate) struct StepFacts<'a> {
+pub struct StepFacts<'a> {
     pub n: u32,
     pub subagent: Option<&'a str>,
     /// The run that takes the calls of the script whose result the step has, and that run's bank. `None` for a step

@@ -10,16 +10,14 @@ use std::{
     },
 };
 
+use folklore_precedents::Listing;
+use folklore_privacy::PromptAndTools;
+use folklore_scope::ToolFingerprints;
 use folklore_store::example::Situation;
 use hashlink::LruCache;
 use parking_lot::Mutex;
 
-use crate::{
-    learning::run_log::{session::Session, setup::LoggedSetup},
-    precedents::Listing,
-    privacy::sanitize::PromptAndTools,
-    scope::ToolFingerprints,
-};
+use crate::{session::Session, setup::LoggedSetup};
 
 const MAX_RUNS: usize = 4_096;
 /// The memory for system prompts and tools' definitions. Equal ones count once.

@@ -2,11 +2,12 @@
 //!
 //! The agent numbers the steps of an open run, so those calls stay here, and become steps when the run ends.
 
+use folklore_api::TimeMs;
+use folklore_stats::MeteredStep;
 use folklore_store::run::Step;
 use serde::{Deserialize, Serialize};
 
 use super::Session;
-use crate::{api::TimeMs, stats::cost::MeteredStep};
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -18,29 +19,29 @@ pub(crate) struct BankSteps {
 
 /// The redacted calls of one script.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct ScriptCalls {
-    pub id: String,
-    pub calls: Vec<Step>,
+pub struct ScriptCalls {
+    pub(crate) id: String,
+    pub(crate) calls: Vec<Step>,
     /// Whether a step in the bank has the script's result. The calls are written first, and that step may be refused.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub has_step: bool,
+    pub(crate) has_step: bool,
 }
 
 /// What the meter needs of a step.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct BankStep {
-    pub n: u32,
-    pub at_ms: u64,
-    pub written_bytes: usize,
+pub struct BankStep {
+    pub(crate) n: u32,
+    pub(crate) at_ms: u64,
+    pub(crate) written_bytes: usize,
     /// `None` for the agent's answer, which no turn follows.
-    pub read_bytes: Option<usize>,
-    pub is_tool_call: bool,
+    pub(crate) read_bytes: Option<usize>,
+    pub(crate) is_tool_call: bool,
     /// The script whose calls follow it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub script: Option<String>,
+    pub(crate) script: Option<String>,
     /// The cause of its own error, and that of each inner call's.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub causes: Vec<String>,
+    pub(crate) causes: Vec<String>,
 }
 
 impl BankSteps {

@@ -1,10 +1,10 @@
 //! A conversation with the agent's messages as actions, as a recorded run has them. Examples are made from this form.
 
+use folklore_precedents::Precedent;
 use folklore_protocol::LessonId;
 use folklore_store::run::{Run, Step};
 
 use super::{PROMPT_ACTION, Session};
-use crate::precedents::Precedent;
 
 impl Session {
     /// The recent steps and the last reply. The conversations of an unattended run are equals, so all of them count.

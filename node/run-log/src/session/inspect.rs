@@ -1,9 +1,9 @@
 //! Read-only views of a conversation, for `folklore why`.
 
+use folklore_api::Reason;
 use folklore_store::run::Step;
 
 use super::{AgentContext, Session};
-use crate::api::Reason;
 
 impl Session {
     /// The main agent's context, then each subagent's with its id.

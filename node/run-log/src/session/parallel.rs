@@ -1,10 +1,10 @@
 //! Orders the calls of one reply for the extractor, which takes a call after a failure for a reaction to it.
 
 use folklore_fixes::failure;
+use folklore_model_jobs::is_bare_message;
 use folklore_store::run::Step;
 
 use super::{OwnedStep, Session};
-use crate::learning::obstacle::is_bare_message;
 
 impl Session {
     /// One agent's recent steps up to step `last`. Among parallel calls, those that failed come last, because the

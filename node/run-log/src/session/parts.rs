@@ -2,12 +2,14 @@
 //!
 //! A gateway's event id is `[SUBAGENT-]CHAIN[-SUFFIX]`, where the chain is the hash of all turns so far.
 
+use folklore_events::NameHash;
+use folklore_scripts::is_inner;
+
 use super::Session;
-use crate::{conversations::run_names::NameHash, scripts::inner_steps::is_inner};
 
 /// What was recorded after a request, before its reply arrived.
 #[derive(PartialEq, Eq)]
-pub(crate) enum Overtaken {
+pub enum Overtaken {
     No,
     /// By later turns of its conversation, which have repeated the reply.
     ByOwnTurns,

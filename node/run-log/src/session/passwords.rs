@@ -3,16 +3,16 @@
 use std::collections::VecDeque;
 
 use folklore_formats::page::passwords_typed_into;
+use folklore_privacy::{TypedPassword, mark_passwords};
 use serde::{Deserialize, Serialize};
 
 use super::{Session, push_bounded};
-use crate::privacy::sanitize::{TypedPassword, mark_passwords};
 
 const MAX_PASSWORDS: usize = 256;
 
 /// Each with the number of the step that has typed it, the latest last.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct TypedPasswords(VecDeque<(u32, TypedPassword)>);
+pub struct TypedPasswords(VecDeque<(u32, TypedPassword)>);
 
 impl TypedPasswords {
     pub fn is_empty(&self) -> bool {
@@ -26,7 +26,7 @@ impl TypedPasswords {
     }
 
     /// Whether step `n` loses this password already.
-    pub fn masks(&self, n: u32, password: &TypedPassword) -> bool {
+    pub(crate) fn masks(&self, n: u32, password: &TypedPassword) -> bool {
         self.of_step(n).any(|known| known == password)
     }
 

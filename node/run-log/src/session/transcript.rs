@@ -1,12 +1,11 @@
 //! A conversation's recent steps with the assistant's words, for reflection.
 
+use folklore_model_jobs::Transcript;
+use folklore_scripts::is_inner;
 use folklore_store::run::Step;
 
 use super::{OwnedStep, PROMPT_ACTION, Session};
-use crate::{
-    learning::{render::Transcript, run_log::case::LogPosition},
-    scripts::inner_steps::is_inner,
-};
+use crate::case::LogPosition;
 
 impl Session {
     /// Whether the assistant said this since the step before the last.

@@ -3,7 +3,7 @@
 const MAX_RANGE_BYTES: usize = 200;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Ecosystem {
+pub enum Ecosystem {
     Cargo,
     Npm,
     Pypi,
@@ -55,7 +55,7 @@ impl Ecosystem {
 
 /// The default is every version.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct VersionRange {
+pub struct VersionRange {
     text: String,
     rule: Rule,
 }

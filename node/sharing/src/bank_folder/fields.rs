@@ -9,7 +9,7 @@ use super::values;
 const DELIMITER: &str = "---";
 
 #[derive(Debug)]
-pub(in crate::sharing) struct Mistake {
+pub(crate) struct Mistake {
     line: usize,
     message: String,
 }
@@ -24,7 +24,7 @@ impl Mistake {
     }
 }
 
-pub(in crate::sharing) struct Value {
+pub(crate) struct Value {
     pub line: usize,
     pub text: String,
 }
@@ -40,12 +40,12 @@ impl Value {
 }
 
 /// A line's number and text.
-pub(in crate::sharing) type Line<'a> = (usize, &'a str);
+pub(crate) type Line<'a> = (usize, &'a str);
 
 /// The fields that a kind of file may have.
-pub(in crate::sharing) type Keys = &'static [&'static str];
+pub(crate) type Keys = &'static [&'static str];
 
-pub(in crate::sharing) struct Fields {
+pub(crate) struct Fields {
     keys: Keys,
     values: BTreeMap<&'static str, Vec<Value>>,
 }

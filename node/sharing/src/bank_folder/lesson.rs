@@ -1,16 +1,13 @@
 //! Turns one file into a lesson, and checks that followers' agents would get it as it is written.
 
 use folklore_protocol::{Lesson, LessonDraft, LessonKind, MAX_TITLE_BYTES};
+use folklore_recall::{BUDGET, Danger, RISKY_TAG, compact, danger_by_rules, triggers};
+use folklore_scope::{self as scope, PackageVersions};
 use folklore_store::redact::{Classes, fires};
 
 use super::{
     fields::{Fields, Keys, Line, Mistake, Value},
     origin::MAX_AUTHOR_BYTES,
-};
-use crate::{
-    packages::PackageVersions,
-    recall::{BUDGET, Danger, RISKY_TAG, compact, danger_by_rules, triggers},
-    scope,
 };
 
 const KEYS: Keys = &["package", "versions", "when", "author", "risky"];
@@ -54,12 +51,12 @@ pub(super) fn parse(text: &str, default: Option<&PackageVersions>) -> Result<(Le
     Ok((lesson, author))
 }
 
-pub(in crate::sharing) fn without_blank_start<'a>(lines: &'a [Line<'a>]) -> &'a [Line<'a>] {
+pub(crate) fn without_blank_start<'a>(lines: &'a [Line<'a>]) -> &'a [Line<'a>] {
     &lines[lines.iter().take_while(|(_, text)| text.trim().is_empty()).count()..]
 }
 
 /// The heading with which `body` starts in this `line`, and the text below it.
-pub(in crate::sharing) fn title_and_advice(line: usize, body: &[Line<'_>]) -> Result<(Value, String), Mistake> {
+pub(crate) fn title_and_advice(line: usize, body: &[Line<'_>]) -> Result<(Value, String), Mistake> {
     let Some(((_, heading), advice)) = body.split_first().filter(|((_, text), _)| text.trim().starts_with('#')) else {
         return Err(Mistake::new(line, "expected the lesson's title, as in '# Use proxy, not proxies'"));
     };
@@ -71,7 +68,7 @@ pub(in crate::sharing) fn title_and_advice(line: usize, body: &[Line<'_>]) -> Re
     Ok((title, content))
 }
 
-pub(in crate::sharing) fn check_merged(lines: &[Line<'_>]) -> Result<(), Mistake> {
+pub(crate) fn check_merged(lines: &[Line<'_>]) -> Result<(), Mistake> {
     match lines.iter().find(|(_, text)| text.starts_with("<<<<<<< ")) {
         Some((line, _)) => Err(Mistake::new(*line, "a merge conflict is not resolved")),
         None => Ok(()),

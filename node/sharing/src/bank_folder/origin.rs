@@ -5,9 +5,11 @@
 
 use std::{collections::BTreeMap, path::Path};
 
+use folklore_api::TimeMs;
+use folklore_privacy::redacted;
 use folklore_protocol::{Evidence, canonical::shorten};
-
-use crate::{api::TimeMs, privacy::sanitize::redacted, recall::authorship::FILE_PREFIX, workspace::project::read_git};
+use folklore_recall::authorship::FILE_PREFIX;
+use folklore_workspace::read_git;
 
 pub(super) const MAX_AUTHOR_BYTES: usize = 100;
 

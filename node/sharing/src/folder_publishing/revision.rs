@@ -2,7 +2,10 @@
 
 use std::path::Path;
 
-use crate::{recall::decisions::FolderRevision, sharing::bank_folder::path_hash, workspace::project::read_git};
+use folklore_recall::FolderRevision;
+use folklore_workspace::read_git;
+
+use crate::bank_folder::path_hash;
 
 /// How a folder relates to the published revision.
 #[derive(Clone, Copy, PartialEq)]

@@ -1,15 +1,13 @@
 //! The network addresses in check-ins, by which members that are online together find each other.
 
+use folklore_api::{ApiResult, TimeMs};
+use folklore_banks::split_address;
+use folklore_ingest::Ingest;
 use folklore_net::NetworkHandle;
 use folklore_protocol::{BankId, Event};
 use libp2p::{Multiaddr, multiaddr::Protocol};
 
 use super::contents::Contents;
-use crate::{
-    api::{ApiResult, TimeMs},
-    banks::engine::split_address,
-    learning::ingest::Ingest,
-};
 
 /// The addresses of a member that has been silent for longer are not dialled.
 const LIFETIME_MS: u64 = 7 * 24 * 3_600_000;

@@ -5,17 +5,15 @@ use std::{
     io,
 };
 
+use folklore_api::ApiError;
+use folklore_ingest::Ingest;
 use folklore_protocol::{Admission, BankId, Disclosure, Incoming, LessonId, RecordId};
 
 use super::{
     error::Result,
     repository::{Blob, Repository},
 };
-use crate::{
-    api::ApiError,
-    learning::ingest::Ingest,
-    sharing::transfer::{bundle, container},
-};
+use crate::transfer::{bundle, container};
 
 const FOLDER: &str = "records/";
 /// A larger file counts as damaged.

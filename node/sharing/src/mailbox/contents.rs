@@ -11,6 +11,8 @@ use std::{
     collections::{BTreeMap, BTreeSet, HashMap, HashSet},
 };
 
+use folklore_api::{Ticket, TimeMs};
+use folklore_ingest::Ingest;
 use folklore_protocol::{AuthorId, BankId, LessonId, RecordId};
 use serde::{Deserialize, Serialize};
 
@@ -21,11 +23,7 @@ use super::{
     repository::{Blob, Repository, Tips},
     reversals::{Repair, Reversals, Standoff},
 };
-use crate::{
-    api::{TimeMs, ticket::Ticket},
-    learning::ingest::Ingest,
-    sharing::transfer::bundle,
-};
+use crate::transfer::bundle;
 
 pub(super) const BANK_FILE: &str = "bank";
 const MEMBERS: &str = "members/";

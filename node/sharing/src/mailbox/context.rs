@@ -2,15 +2,16 @@
 
 use std::path::PathBuf;
 
+use folklore_api::GitEnvironment;
+use folklore_config::{MailboxLocation, MailboxSettings};
+use folklore_ingest::Ingest;
 use folklore_net::NetworkHandle;
 use folklore_os::private;
+use folklore_recall::Approvals;
+use folklore_workspace::ProjectHistory;
 use tokio_util::sync::CancellationToken;
 
-use super::{error::Result, git::Git, location::MailboxLocation, repository::Repository, schedule::PushLog};
-use crate::{
-    api::GitEnvironment, config::settings::MailboxSettings, learning::ingest::Ingest, recall::Approvals,
-    workspace::project::ProjectHistory,
-};
+use super::{error::Result, git::Git, repository::Repository, schedule::PushLog};
 
 pub(super) struct Context {
     /// The folder with the copies of all mailboxes.

@@ -2,8 +2,10 @@
 
 use std::{io, path::PathBuf};
 
+use folklore_api::ApiError;
+use folklore_ingest::IngestError;
+
 use super::cause::Cause;
-use crate::{api::ApiError, learning::ingest::IngestError};
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum MailboxError {

@@ -8,6 +8,7 @@ use std::{
     time::Duration,
 };
 
+use folklore_api::{ApiError, Ticket, TimeMs};
 use folklore_protocol::{AuthorId, RecordId};
 
 use super::{
@@ -21,10 +22,7 @@ use super::{
     versions::{self, OWN_VERSION, Version},
     warning::Warning,
 };
-use crate::{
-    api::{ApiError, TimeMs, ticket::Ticket},
-    sharing::transfer::bundle,
-};
+use crate::transfer::bundle;
 
 /// Hosts limit the size of a push.
 const MAX_PUSH_BYTES: usize = 16 * 1024 * 1024;

@@ -8,15 +8,16 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_api::GitEnvironment;
+use folklore_config::GitConfig;
 use folklore_os::process::{self, ProcessTree};
+use folklore_privacy::redacted;
 use tokio_util::sync::CancellationToken;
 
 use super::{
     cause::Askpass,
     error::{MailboxError, Result},
-    location::GitConfig,
 };
-use crate::{api::GitEnvironment, privacy::sanitize::redacted};
 
 /// Transfers report their progress, so this much silence means a dead link.
 const STALL: Duration = Duration::from_secs(60);

@@ -10,9 +10,10 @@ mod working_tree;
 
 use std::path::PathBuf;
 
+use folklore_config::JoinedMailbox;
+use folklore_workspace::ProjectHistory;
+
 pub(super) use self::{merged::MergedFiles, working_tree::WorkingTree};
-use super::settings::JoinedMailbox;
-use crate::workspace::project::ProjectHistory;
 
 /// The working trees of a team's projects, those in use first.
 pub(super) fn checkouts(settings: &JoinedMailbox, history: &ProjectHistory) -> Vec<PathBuf> {

@@ -10,6 +10,9 @@ use std::{
     time::Duration,
 };
 
+use folklore_api::{GitEnvironment, TimeMs};
+use folklore_config::JoinedMailbox;
+use folklore_formats::brief;
 use folklore_protocol::{AuthorId, LessonId};
 use folklore_store::storage::bank::BankInfo;
 use parking_lot::{Mutex, MutexGuard};
@@ -24,13 +27,8 @@ use super::{
     notices::Stranded,
     reversals::Standoff,
     schedule::{Schedule, between},
-    settings::JoinedMailbox,
     versions::Version,
     warning::Warning,
-};
-use crate::{
-    api::{GitEnvironment, TimeMs},
-    privacy::sanitize::brief,
 };
 
 /// For so long, a lesson counts as new to the conversations that began before it arrived.
@@ -38,29 +36,29 @@ const ARRIVAL_LIFETIME: Duration = Duration::from_secs(24 * 3600);
 
 /// The state of a mailbox after the latest sync.
 #[derive(Clone, Default)]
-pub(crate) struct MailboxReport {
+pub struct MailboxReport {
     pub fetched: Option<TimeMs>,
-    pub received: u64,
-    pub sent: u64,
-    pub refused: u64,
-    pub refs: Vec<String>,
+    pub(crate) received: u64,
+    pub(crate) sent: u64,
+    pub(crate) refused: u64,
+    pub(crate) refs: Vec<String>,
     pub problem: Option<String>,
     /// Why this node only receives the team's lessons, if so.
     pub following: Option<String>,
     /// The latest first.
-    pub warnings: Vec<Warning>,
+    pub(crate) warnings: Vec<Warning>,
     pub check_ins: BTreeMap<AuthorId, TimeMs>,
     /// The version in each check-in.
     pub versions: BTreeMap<AuthorId, Version>,
     /// The active members whose version differs from this node's.
-    pub other_versions: BTreeMap<AuthorId, Version>,
-    pub standoff: Standoff,
+    pub(crate) other_versions: BTreeMap<AuthorId, Version>,
+    pub(crate) standoff: Standoff,
     /// `None` until the copy has been read.
     delivered: Option<Arc<Delivered>>,
     stranded: Option<Stranded>,
 }
 
-pub(crate) struct MailboxLink {
+pub struct MailboxLink {
     pub settings: JoinedMailbox,
     context: Arc<Context>,
     files: StatusFiles,
@@ -110,7 +108,7 @@ impl MailboxLink {
     }
 
     /// Runs git with a command's environment, which may have a proxy or an SSH agent that the daemon lacks.
-    pub fn use_environment(&self, environment: &GitEnvironment) {
+    pub(crate) fn use_environment(&self, environment: &GitEnvironment) {
         if !environment.0.is_empty() {
             *self.environment.lock() = environment.clone();
         }
@@ -173,7 +171,7 @@ impl MailboxLink {
     }
 
     /// Runs `work` between two syncs, so that none pushes a part of what it writes.
-    pub fn while_paused<T>(&self, work: impl FnOnce() -> T) -> T {
+    pub(crate) fn while_paused<T>(&self, work: impl FnOnce() -> T) -> T {
         let _paused = self.pause();
         work()
     }

@@ -12,14 +12,11 @@ mod batch;
 mod cause;
 mod contents;
 mod context;
-mod drift;
 mod error;
 mod exchange;
 mod git;
-pub(crate) mod invitation;
 mod lesson_files;
-mod link;
-mod location;
+pub(crate) mod link;
 mod notices;
 mod page;
 mod page_writes;
@@ -28,39 +25,28 @@ mod publisher;
 mod repository;
 mod reversals;
 mod schedule;
-mod settings;
 mod versions;
 mod warning;
 
 use std::{path::Path, sync::Arc, time::Duration};
 
+use folklore_api::{ApiResult, GitEnvironment, Ticket};
+use folklore_banks::local_bank;
+use folklore_config::{Home, JoinedMailbox, MailboxLocation, TeamInvitation};
+use folklore_ingest::Ingest;
 use folklore_net::NetworkHandle;
+use folklore_pacing::{Pacer, activity};
+use folklore_privacy::{BankUse, Readers};
 use folklore_protocol::BankId;
+use folklore_recall::Approvals;
 use folklore_store::storage::bank::BankInfo;
+use folklore_workspace::{ProjectHistory, TeamFile};
 use parking_lot::Mutex;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use self::{contents::Contents, context::Context, git::config_value, invitation::TeamInvitation, schedule::PushLog};
-pub(crate) use self::{
-    drift::Drift,
-    link::{MailboxLink, MailboxReport},
-    location::{MailboxLocation, PUBLIC_SLOT},
-    page::PageState,
-    reversals::Standoff,
-    settings::{JoinedMailbox, SandboxTeams, team_bank},
-    versions::Version,
-};
-use crate::{
-    activity::{self, Pacer},
-    api::{ApiResult, GitEnvironment, ticket::Ticket},
-    banks::engine::local_bank,
-    config::home::Home,
-    learning::ingest::Ingest,
-    privacy::{readers::Readers, run_policy::BankUse},
-    recall::Approvals,
-    workspace::project::{ProjectHistory, TeamFile},
-};
+use self::{contents::Contents, context::Context, git::config_value, schedule::PushLog};
+pub(crate) use self::{link::MailboxLink, page::PageState, reversals::Standoff, versions::Version};
 
 /// The directory in a home with the copies of its mailboxes.
 const DIR: &str = "mailboxes";
@@ -71,12 +57,12 @@ const MAX_SLEEP: Duration = Duration::from_secs(30);
 const SLEEP_WITHOUT_MAILBOX: Duration = Duration::from_secs(3600);
 
 /// A node's mailboxes. Unless they are `async`, its methods block.
-pub(crate) struct Mailboxes {
+pub struct Mailboxes {
     home: Home,
     context: Arc<Context>,
     links: Mutex<Vec<Arc<MailboxLink>>>,
     /// Held while a mailbox is looked for, added or removed.
-    pub changing: Mutex<()>,
+    pub(crate) changing: Mutex<()>,
 }
 
 impl Mailboxes {
@@ -158,7 +144,7 @@ impl Mailboxes {
     }
 
     /// A checkout's `user.name`, and the places of the mailbox `slot` in its remotes.
-    pub fn inspect(
+    pub(crate) fn inspect(
         &self,
         checkout: &Path,
         slot: &str,
@@ -170,7 +156,7 @@ impl Mailboxes {
     }
 
     /// Fetches a mailbox and returns the banks that it names, or `None` if the repository has no such mailbox.
-    pub fn look_up(
+    pub(crate) fn look_up(
         &self,
         location: &MailboxLocation,
         environment: &GitEnvironment,
@@ -187,7 +173,7 @@ impl Mailboxes {
     }
 
     /// The ids of the teams that have a mailbox in the repository of `location`, whose slot must be unused.
-    pub fn teams_at(
+    pub(crate) fn teams_at(
         &self,
         location: &MailboxLocation,
         environment: &GitEnvironment,
@@ -198,7 +184,7 @@ impl Mailboxes {
     }
 
     /// Writes a public bank's page. `create` is the user's choice whether a missing page is created.
-    pub fn publish_page(
+    pub(crate) fn publish_page(
         &self,
         link: &MailboxLink,
         bank: &BankInfo,
@@ -211,7 +197,7 @@ impl Mailboxes {
     }
 
     /// Starts syncing a bank with a mailbox, in place of any earlier one. A project belongs to one team only.
-    pub fn attach(&self, settings: JoinedMailbox, environment: &GitEnvironment) -> ApiResult<Arc<MailboxLink>> {
+    pub(crate) fn attach(&self, settings: JoinedMailbox, environment: &GitEnvironment) -> ApiResult<Arc<MailboxLink>> {
         let link = Arc::new(MailboxLink::new(self.context.clone(), settings));
         link.use_environment(environment);
         let mut links = vec![link.clone()];
@@ -229,7 +215,7 @@ impl Mailboxes {
     }
 
     /// Stops syncing a bank, after a last attempt to deliver its records. Returns why that failed, if it did.
-    pub fn detach(&self, bank: &str) -> ApiResult<Option<String>> {
+    pub(crate) fn detach(&self, bank: &str) -> ApiResult<Option<String>> {
         let _changing = self.changing.lock();
         let (leaving, staying): (Vec<_>, Vec<_>) = self.all().into_iter().partition(|link| link.settings.bank == bank);
         let Some(link) = leaving.first() else { return Ok(None) };
@@ -253,7 +239,7 @@ impl Mailboxes {
         Ok(())
     }
 
-    pub fn remove_unused_copies(&self) {
+    pub(crate) fn remove_unused_copies(&self) {
         let used: Vec<String> = self.all().iter().map(|link| link.settings.location.key()).collect();
         for entry in std::fs::read_dir(&self.context.dir).into_iter().flatten().flatten() {
             if !used.iter().any(|key| entry.file_name() == **key)

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use folklore_api::TimeMs;
+
 use super::{cause::Cause, error::MailboxError, schedule::between};
-use crate::api::TimeMs;
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 const WEEK: Duration = Duration::from_secs(7 * 24 * 3600);

@@ -10,7 +10,9 @@ mod topics;
 
 use std::{cell::RefCell, collections::BTreeSet};
 
+use folklore_api::{ApiError, ApiResult};
 use folklore_protocol::LessonId;
+use folklore_recall::FollowerView;
 use folklore_store::storage::bank::BankInfo;
 
 use self::{
@@ -20,10 +22,6 @@ use self::{
 use super::{
     batch::is_erased, context::Context, error::Result, exchange::Exchange, page_writes::PageWrites,
     repository::Repository,
-};
-use crate::{
-    api::{ApiError, ApiResult},
-    recall::FollowerView,
 };
 
 /// The pushes that are tried while other curators keep moving the branch.

@@ -11,17 +11,15 @@
 
 use std::collections::BTreeSet;
 
+use folklore_config::JoinedMailbox;
 use folklore_fixes::tags::PROJECT_PREFIX;
+use folklore_ingest::Ingest;
 use folklore_store::{catalogue::QueryOptions, storage::bank::BankInfo};
+use folklore_workspace::{MAX_OTHER_NAMES, ProjectHistory, project, remote};
 
 use super::{
     contents::{Contents, Marks},
     error::Result,
-    settings::JoinedMailbox,
-};
-use crate::{
-    learning::ingest::Ingest,
-    workspace::project::{self, MAX_OTHER_NAMES, ProjectHistory, remote},
 };
 
 /// Marks the project whose own repository holds the mailbox.

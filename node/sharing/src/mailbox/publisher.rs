@@ -1,14 +1,16 @@
 //! This node's part in a bank: its membership, and which records it pushes.
 
+use folklore_api::ApiError;
+use folklore_config::JoinedMailbox;
+use folklore_ingest::Ingest;
 use folklore_protocol::{Claim, LessonId, Record, RecordId, Statement};
+use folklore_recall::reports;
 use folklore_store::storage::bank::BankInfo;
 
 use super::{
     contents::{Contents, Delivered},
     error::Result,
-    settings::JoinedMailbox,
 };
-use crate::{api::ApiError, learning::ingest::Ingest, recall::reports};
 
 #[derive(Clone, Copy)]
 pub(super) struct Publisher<'a> {

@@ -8,15 +8,15 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_api::TimeMs;
+use folklore_config::{GitConfig, MailboxLocation};
 use walkdir::WalkDir;
 
 use super::{
     cause::{Askpass, Cause, Credentials, Failure},
     error::{MailboxError, Result},
     git::{Git, Output, config_value},
-    location::MailboxLocation,
 };
-use crate::{api::TimeMs, sharing::mailbox::location::GitConfig};
 
 /// The namespaces that can hold a mailbox, best first. A clone fetches neither of the first two.
 const NAMESPACES: [&str; 3] = ["refs", "refs/notes", BRANCHES];
@@ -329,10 +329,10 @@ fn remove_leftovers(dir: &Path) {
 
 #[cfg(test)]
 mod tests {
+    use folklore_api::GitEnvironment;
     use tokio_util::sync::CancellationToken;
 
     use super::*;
-    use crate::api::GitEnvironment;
 
     fn listing(files: usize, bytes_each: u64) -> String {
         format!("100644 blob 1a {bytes_each}\tbank\n").repeat(files)

@@ -9,10 +9,10 @@ use std::{
     time::Duration,
 };
 
+use folklore_api::TimeMs;
 use folklore_protocol::{AuthorId, LessonId, RecordId};
 
 use super::schedule::{ABSENCE, between};
-use crate::api::TimeMs;
 
 /// One reversal can be an accident, such as a rewrite by a member that lacks a text.
 const MAX_TEXT_REVERSALS: u32 = 2;

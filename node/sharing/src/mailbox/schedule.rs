@@ -4,9 +4,10 @@
 
 use std::{collections::HashMap, time::Duration};
 
+use folklore_api::TimeMs;
+use folklore_pacing::timing;
+use folklore_workspace::remote;
 use parking_lot::Mutex;
-
-use crate::{api::TimeMs, timing, workspace::project::remote};
 
 /// A member that has not checked in for this long is taken to be away.
 pub(super) const ABSENCE: Duration = Duration::from_secs(7 * 24 * 3600);

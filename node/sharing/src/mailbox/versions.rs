@@ -2,27 +2,27 @@
 
 use std::{collections::BTreeMap, fmt};
 
+use folklore_api::TimeMs;
 use folklore_protocol::{AuthorId, Roster};
 
 use super::{
     contents::CheckIn,
     schedule::{ABSENCE, between},
 };
-use crate::api::TimeMs;
 
 /// What this node writes into its check-in.
 pub(super) const OWN_VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// A release, as far as a check-in tells. The order is that of their age.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Version([u32; 3]);
+pub struct Version([u32; 3]);
 
 impl Version {
     /// That of a check-in which names none.
     const UNKNOWN: Self = Self([0; 3]);
-    pub const OLDEST_SUPPORTED: Self = Self([0, 1, 8]);
+    pub(crate) const OLDEST_SUPPORTED: Self = Self([0, 1, 8]);
 
-    pub fn own() -> Self {
+    pub(crate) fn own() -> Self {
         Self::parse(OWN_VERSION)
     }
 

@@ -1,19 +1,17 @@
 //! The file of one rule: fields, a heading and the advice, as in a library bank's lesson. A routine has the field
 //! `description`, and its code in a fence.
 
+use folklore_api::{ExportedRule, RuleFile, RuleText};
 use folklore_protocol::{
     MAX_TITLE_BYTES,
     canonical::{Lines, normalise},
 };
+use folklore_scripts::routine::{fence_of, stored_code, unfenced};
 use serde_json::json;
 
-use crate::{
-    api::{ExportedRule, RuleFile, RuleText},
-    scripts::routine::{fence_of, stored_code, unfenced},
-    sharing::bank_folder::{
-        fields::{Fields, Keys, Line, Mistake},
-        lesson::{check_merged, title_and_advice, without_blank_start},
-    },
+use crate::bank_folder::{
+    fields::{Fields, Keys, Line, Mistake},
+    lesson::{check_merged, title_and_advice, without_blank_start},
 };
 
 const KEYS: Keys = &["version", "checksum", "place", "description", "when", "applies_when", "not_when"];

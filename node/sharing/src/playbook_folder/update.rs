@@ -5,15 +5,13 @@ use std::{
     fs, io, slice,
 };
 
+use folklore_api::{ExportedRule, FileAction, FileChange, FolderExport};
 use folklore_os::Replacement;
 use folklore_store::example::agent::may_be_same;
 use serde_json::json;
 
 use super::{AGENT_FILE, AGENTS_DIR, Agent, MANIFEST_FILE, Manifest, PlaybookFolder, rule};
-use crate::{
-    api::{ExportedRule, FileAction, FileChange, FolderExport},
-    sharing::bank_folder::read_text,
-};
+use crate::bank_folder::read_text;
 
 const MANIFEST_HEADER: &str =
     "# Written by 'folklore export'. Edit, add and delete the Markdown files, and leave this one as it is.";

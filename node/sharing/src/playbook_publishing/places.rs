@@ -2,15 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use folklore_api::{ApiError, ApiResult, SharePlaybookRequest};
+use folklore_formats::brief;
+use folklore_ingest::Ingest;
 use folklore_protocol::LessonId;
+use folklore_scope::{Host, PLACED_TAG, Place, ToolSet};
 use folklore_store::catalogue::Catalogue;
-
-use crate::{
-    api::{ApiError, ApiResult, SharePlaybookRequest},
-    learning::ingest::Ingest,
-    privacy::sanitize::brief,
-    scope::{Host, PLACED_TAG, Place, ToolSet},
-};
 
 pub(super) struct ChosenPlaces {
     tools: BTreeSet<String>,

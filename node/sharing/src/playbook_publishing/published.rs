@@ -2,15 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_api::ApiResult;
 use folklore_protocol::{BankId, Claim, Lesson, LessonId, Record, RecordId};
+use folklore_recall::authorship::is_shared_copy;
+use folklore_scope::Place;
 
 use super::places::ChosenPlaces;
-use crate::{
-    api::ApiResult,
-    recall::authorship::is_shared_copy,
-    scope::Place,
-    sharing::{community::Community, transfer::playbook_contribution::DROPPED},
-};
+use crate::{community::Community, transfer::playbook_contribution::DROPPED};
 
 #[derive(Default)]
 pub(super) struct Published {

@@ -2,19 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use folklore_api::{self as api, ApiResult};
+use folklore_config::JoinedMailbox;
+use folklore_privacy::{LessonSource, Readers, redacted};
 use folklore_protocol::{Evidence, Lesson, LessonId, Standing, State};
+use folklore_scope::personal::is_personal;
 use folklore_store::storage::bank::BankInfo;
 
 use super::Teams;
-use crate::{
-    api::{self, ApiResult},
-    privacy::{
-        personal::is_personal,
-        readers::{LessonSource, Readers},
-        sanitize::redacted,
-    },
-    sharing::mailbox::JoinedMailbox,
-};
 
 const RECORDS_PER_READ: usize = 512;
 

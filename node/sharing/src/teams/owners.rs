@@ -1,14 +1,12 @@
 //! What a team's owners do to members by name: remove them, and make them owners too.
 
+use folklore_api::{self as api, ApiError, ApiResult, GitEnvironment};
+use folklore_formats::brief;
 use folklore_protocol::{AuthorId, Status};
 use folklore_store::storage::bank::BankInfo;
 
 use super::{Teams, describe, sync};
-use crate::{
-    api::{self, ApiError, ApiResult, GitEnvironment},
-    privacy::sanitize::brief,
-    sharing::mailbox::MailboxLink,
-};
+use crate::mailbox::MailboxLink;
 
 /// A team that has just synced, and the machines in it that have one name.
 struct Named {

@@ -2,16 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use folklore_api::{ApiResult, MailboxStatus, TeamMember, TimeMs};
+use folklore_banks::Banks;
+use folklore_privacy::redacted;
 use folklore_protocol::{AuthorId, Status};
 use folklore_store::storage::bank::BankInfo;
 
 use super::Upgrades;
-use crate::{
-    api::{ApiResult, MailboxStatus, TeamMember, TimeMs},
-    banks::service::Banks,
-    privacy::sanitize::redacted,
-    sharing::mailbox::MailboxLink,
-};
+use crate::mailbox::MailboxLink;
 
 const MAX_TITLES: usize = 10;
 /// The latest records that are read for their times. Check-ins date the members who have been silent for longer.

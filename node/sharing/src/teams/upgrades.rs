@@ -1,22 +1,20 @@
 //! Tells the user who must upgrade, and what a difference of versions leaves wrong in a mailbox.
 
+use folklore_api::{Check, Upgrade};
+use folklore_banks::Banks;
+use folklore_formats::brief;
 use folklore_protocol::AuthorId;
 use folklore_store::storage::bank::BankInfo;
 
-use crate::{
-    api::{Check, Upgrade},
-    banks::service::Banks,
-    privacy::sanitize::brief,
-    sharing::mailbox::{MailboxLink, Standoff, Version},
-};
+use crate::mailbox::{MailboxLink, Standoff, Version};
 
 /// The erased lessons that a warning names.
 const MAX_NAMED_LESSONS: usize = 3;
 
-pub(crate) struct Upgrades {
-    pub members: Vec<Upgrade>,
+pub struct Upgrades {
+    pub(crate) members: Vec<Upgrade>,
     /// What stays wrong in the mailbox meanwhile.
-    pub warning: Option<String>,
+    pub(crate) warning: Option<String>,
 }
 
 impl Upgrades {

@@ -18,7 +18,7 @@ use folklore_protocol::canonical::{Lines, is_invisible, normalise};
 use super::{container::invalid, markdown};
 
 /// Leaves room for the discussion around a contribution.
-pub(crate) const MAX_TEXT_BYTES: usize = 1024 * 1024;
+pub const MAX_TEXT_BYTES: usize = 1024 * 1024;
 
 // The markers have no spaces or dashes, which wrapping and typography would change.
 const MARKER_PREFIX: &str = "[folklore:";
@@ -30,7 +30,7 @@ const LABEL_COLUMNS: usize = 9;
 const NO_CONTRIBUTION: &str = "it is not a folklore bundle, nor a contribution from 'folklore share'";
 
 /// Signed records that have this text form.
-pub(crate) trait Armored: Sized {
+pub trait Armored: Sized {
     /// Checks that the bundle holds nothing that [`Self::readable`] would leave out.
     fn from_bundle(bundle: Vec<u8>) -> io::Result<Self>;
 
@@ -41,7 +41,7 @@ pub(crate) trait Armored: Sized {
 }
 
 /// Finds the contribution in a file, a saved issue or a patch. It may be repeated, as in a reply that quotes it.
-pub(crate) fn read<T: Armored>(bytes: &[u8]) -> io::Result<T> {
+pub fn read<T: Armored>(bytes: &[u8]) -> io::Result<T> {
     if bytes.len() > MAX_TEXT_BYTES {
         return Err(invalid(format!("{NO_CONTRIBUTION}, which has at most 1 MiB")));
     }

@@ -1,8 +1,8 @@
 //! Backs up and restores a home.
 //!
-//! The [container](super::container) holds two sections, each ended by an empty entry: the home's files, and the
+//! The [container](crate::transfer::container) holds two sections, each ended by an empty entry: the home's files, and the
 //! store's dump. A file is its path, its modification time, and a section with its content. Search indexes are left
-//! out, and rebuilt at the next start. The [table of a home's files](crate::config::home::files) says what is copied.
+//! out, and rebuilt at the next start. The table of a home's files says what is copied.
 
 use std::{
     fs::{self, File},
@@ -11,6 +11,14 @@ use std::{
     time::{Duration, UNIX_EPOCH},
 };
 
+use folklore_api::{ApiError, ApiResult};
+use folklore_banks::keep_erasures;
+use folklore_config::{
+    Home, IDENTITY, STORE,
+    files::{is_copied, is_left_out},
+    private_files,
+};
+use folklore_ingest::{SourceId, is_continued};
 use folklore_os::{file, private};
 use folklore_store::storage::bank::{OpenOptions, Store};
 use serde::Serialize;
@@ -22,18 +30,6 @@ use super::{
     erasures::{self, ErasureLog},
     replaced,
     revocations::{self, Memberships, Revocations},
-};
-use crate::{
-    api::{ApiError, ApiResult},
-    banks::threads,
-    config::{
-        home::{
-            Home, IDENTITY, STORE,
-            files::{is_copied, is_left_out},
-        },
-        private_files,
-    },
-    learning::ingest::{SourceId, is_continued},
 };
 
 /// Where a restore is assembled. It is inside the home, which may be a mount point.
@@ -47,7 +43,7 @@ fn names_in(dir: &Path, keep: impl Fn(&str) -> bool) -> io::Result<Vec<String>> 
     Ok(names)
 }
 
-pub(crate) fn write(home: &Home, store: &Store, out: &mut dyn Write) -> ApiResult<()> {
+pub fn write(home: &Home, store: &Store, out: &mut dyn Write) -> ApiResult<()> {
     let mut write = || {
         let mut writer = Writer::new(ContainerKind::Backup, out)?;
         // Files come first: a conversation that is marked as learned must find its lessons in the store.
@@ -66,7 +62,7 @@ pub(crate) fn write(home: &Home, store: &Store, out: &mut dyn Write) -> ApiResul
 }
 
 /// Backs up a home whose daemon is stopped.
-pub(crate) fn write_offline(home: &Home, out: &mut dyn Write) -> ApiResult<()> {
+pub fn write_offline(home: &Home, out: &mut dyn Write) -> ApiResult<()> {
     let _lock = home.lock()?;
     write(home, &open_store(home, home.was_served()?)?, out)
 }
@@ -123,9 +119,9 @@ fn write_file(name: &str, file: &File, writer: &mut Writer<'_>) -> io::Result<()
 
 /// The result of a restore.
 #[derive(Debug, Serialize)]
-pub(crate) struct Restored {
+pub struct Restored {
     pub node: String,
-    pub records: usize,
+    pub(crate) records: usize,
     pub lessons: usize,
     pub runs: usize,
     /// Runs of the backup that stay erased, because the replaced home had erased them.
@@ -141,7 +137,7 @@ pub(crate) struct Restored {
 }
 
 /// Restores a backup into `dir`. An existing home needs `force`, and is moved aside once the new one is verified.
-pub(crate) fn restore(file: &File, dir: &Path, force: bool) -> ApiResult<Restored> {
+pub fn restore(file: &File, dir: &Path, force: bool) -> ApiResult<Restored> {
     let failed = cannot("restore the backup");
     let mut container = Container::verify(ContainerKind::Backup, file).map_err(&failed)?;
     private::create_dir(dir).map_err(&failed)?;
@@ -162,7 +158,7 @@ pub(crate) fn restore(file: &File, dir: &Path, force: bool) -> ApiResult<Restore
     // An interrupted restore has moved a part of the home aside. A damaged home is taken for the backup's own.
     let mut later = [vec![dir.to_owned()], replaced::folders(dir)].concat();
     later.retain(|later| Home::at(later).bank().ok().is_none_or(|other| other == bank));
-    later.iter().try_for_each(|later| threads::keep_erasures(later, staged.dir())).map_err(&failed)?;
+    later.iter().try_for_each(|later| keep_erasures(later, staged.dir())).map_err(&failed)?;
     // A store that cannot be opened is a common reason to restore.
     let previous = home.store_dir().exists().then(|| open_store(&home, true).ok()).flatten();
     let memberships = previous.as_ref().map(Memberships::of).unwrap_or_default();
@@ -202,7 +198,7 @@ pub(crate) fn restore(file: &File, dir: &Path, force: bool) -> ApiResult<Restore
 }
 
 /// Deletes the copy of a backup that an interrupted restore has left. The caller has locked the home.
-pub(crate) fn delete_staging(dir: &Path) -> io::Result<()> {
+pub fn delete_staging(dir: &Path) -> io::Result<()> {
     private_files::optional(fs::remove_dir_all(dir.join(STAGING))).map(drop)
 }
 

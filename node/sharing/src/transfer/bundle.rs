@@ -1,6 +1,6 @@
 //! Bundles: the signed records of one bank in a file, for sites without a link.
 //!
-//! The [container](super::container) holds the bank's id, then each record followed by its lesson body (empty if there
+//! The [container](crate::transfer::container) holds the bank's id, then each record followed by its lesson body (empty if there
 //! is none, or the lesson is withdrawn), then an empty entry.
 
 use std::{
@@ -8,18 +8,16 @@ use std::{
     io::{self, Write},
 };
 
+use folklore_api::{ApiError, ApiResult, BundleReport, ErrorCode};
+use folklore_banks::{local_bank, shard_name};
+use folklore_formats::brief;
+use folklore_ingest::Ingest;
 use folklore_protocol::{Admission, BankId, Incoming, LessonId, MAX_BODY_BYTES, RecordId, UnverifiedRecord};
 use folklore_store::storage::bank::{BankInfo, Store};
 
 use super::{
     cannot,
     container::{Container, ContainerKind, Entries, Writer, invalid},
-};
-use crate::{
-    api::{ApiError, ApiResult, BundleReport, ErrorCode},
-    banks::{engine::local_bank, shards::shard_name},
-    learning::ingest::Ingest,
-    privacy::sanitize::brief,
 };
 
 /// Records per read and per commit.
@@ -28,7 +26,7 @@ pub(crate) const BATCH: usize = 512;
 const MAX_PASSES: usize = 8;
 const READ: &str = "read the bundle";
 
-pub(crate) fn write(ingest: &Ingest, bank: &BankInfo, out: &mut dyn Write) -> ApiResult<()> {
+pub fn write(ingest: &Ingest, bank: &BankInfo, out: &mut dyn Write) -> ApiResult<()> {
     local_bank::check_shareable(bank)?;
     let ids = ingest.store().record_ids(&bank.id);
     if ids.is_empty()
@@ -59,7 +57,7 @@ pub(crate) fn write_records(ingest: &Ingest, bank: &BankId, ids: &[RecordId], ou
 }
 
 /// Checks a bundle's checksum and structure, but not its signatures. Returns its bank and its number of records.
-pub(crate) fn inspect(file: &File) -> io::Result<(Container<'_>, BankId, u64)> {
+pub fn inspect(file: &File) -> io::Result<(Container<'_>, BankId, u64)> {
     let mut container = Container::verify(ContainerKind::Bundle, file)?;
     let mut reader = Reader::new(container.entries()?)?;
     let mut records = 0;
@@ -98,11 +96,7 @@ pub(crate) fn encode_batch(bank: &BankId, items: &[Incoming]) -> io::Result<Vec<
 }
 
 /// Admits a bundle's records as if a peer had sent them. `resolve` finds a bank by its id.
-pub(crate) fn read(
-    ingest: &Ingest,
-    file: &File,
-    resolve: impl Fn(&str) -> ApiResult<BankInfo>,
-) -> ApiResult<BundleReport> {
+pub fn read(ingest: &Ingest, file: &File, resolve: impl Fn(&str) -> ApiResult<BankInfo>) -> ApiResult<BundleReport> {
     let (mut container, bank, records) = inspect(file).map_err(cannot(READ))?;
     let bank = resolve(&bank.to_string()).map_err(|error| match error.code {
         ErrorCode::NotFound => ApiError::not_found(

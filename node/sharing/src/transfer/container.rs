@@ -18,7 +18,7 @@ const MAX_HEADER_BYTES: u64 = 32;
 const COMPRESSION_LEVEL: i32 = 1;
 
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum ContainerKind {
+pub enum ContainerKind {
     Bundle,
     Backup,
 }
@@ -93,7 +93,7 @@ impl<'a> Writer<'a> {
 }
 
 /// A file whose checksum was verified.
-pub(crate) struct Container<'a> {
+pub struct Container<'a> {
     file: &'a File,
     kind: ContainerKind,
 }

@@ -1,7 +1,8 @@
-//! Contributions to a public bank: one lesson or one dispute, as [text](super::armor) for an issue or a pull request.
+//! Contributions to a public bank: one lesson or one dispute, as [text](crate::transfer::armor) for an issue or a pull request.
 
 use std::io;
 
+use folklore_api::CONTRIBUTION_TAG;
 use folklore_protocol::{Claim, Lesson, LessonId, Record, RecordFields};
 
 use super::{
@@ -9,9 +10,8 @@ use super::{
     bundle,
     container::invalid,
 };
-use crate::api::CONTRIBUTION_TAG;
 
-pub(crate) struct SignedContribution {
+pub struct SignedContribution {
     pub record: Record,
     pub subject: ContributionSubject,
     /// A bundle of only the record and its lesson.
@@ -19,7 +19,7 @@ pub(crate) struct SignedContribution {
 }
 
 /// What a contribution's record says.
-pub(crate) enum ContributionSubject {
+pub enum ContributionSubject {
     Lesson(Lesson),
     Dispute { lesson: LessonId, reason: String },
 }
@@ -40,7 +40,7 @@ impl SignedContribution {
     }
 
     /// Markdown for an issue or a pull request.
-    pub fn to_text(&self) -> String {
+    pub(crate) fn to_text(&self) -> String {
         format!("{}\n\n{}", introduction(self.noun()), armor::write(self))
     }
 }

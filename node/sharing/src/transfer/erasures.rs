@@ -10,18 +10,15 @@ use std::{
 };
 
 use data_encoding::HEXLOWER;
+use folklore_api::{ApiResult, TimeMs};
+use folklore_config::private_files::{self as files, FileError};
+use folklore_events::NameHash;
+use folklore_ingest::SourceId;
 use folklore_os::{file, private};
 use folklore_protocol::{BankId, LessonId};
+use folklore_scope::Environment;
+use folklore_store::integrity::{self, Flaw};
 use serde::{Deserialize, Serialize};
-
-use crate::{
-    api::{ApiResult, TimeMs},
-    config::private_files::{self as files, FileError},
-    conversations::run_names::NameHash,
-    environment::Environment,
-    integrity::{self, Flaw},
-    learning::ingest::SourceId,
-};
 
 pub(super) const FILE: &str = "erasures.jsonl";
 const SALT_BYTES: usize = 16;
@@ -29,7 +26,7 @@ const SALT_BYTES: usize = 16;
 /// What one erasure has selected.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Erasure {
+pub struct Erasure {
     /// These find what the backup has in another form, or what had expired when the erasure ran.
     pub words: Vec<Fingerprint>,
     /// Finished runs, imported cases and cases for precedents.
@@ -51,7 +48,7 @@ pub(crate) struct Erasure {
 /// The lessons that go with some runs or words, at every member.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct ErasedLessons {
+pub struct ErasedLessons {
     pub all: BTreeSet<LessonId>,
     /// The versions of rules that are declared lost. Their later versions go with them.
     pub lost: BTreeSet<LessonId>,
@@ -83,15 +80,15 @@ impl Erasure {
     }
 }
 
-pub(crate) fn session_hash(session: &str) -> String {
+pub fn session_hash(session: &str) -> String {
     short_hash(&[b"session", session.as_bytes()])
 }
 
-pub(crate) fn run_name_hash(bank: &BankId, environment: Environment, name: &NameHash) -> String {
+pub fn run_name_hash(bank: &BankId, environment: Environment, name: &NameHash) -> String {
     short_hash(&[format!("run name in {bank} {environment}").as_bytes(), &name.0])
 }
 
-pub(crate) fn state_hash(bank: BankId, key: &str) -> String {
+pub fn state_hash(bank: BankId, key: &str) -> String {
     short_hash(&[bank.to_string().as_bytes(), key.as_bytes()])
 }
 
@@ -102,7 +99,7 @@ fn short_hash(parts: &[&[u8]; 2]) -> String {
 
 /// Recognises a text within a longer one, and does not show it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Fingerprint {
+pub struct Fingerprint {
     salt: String,
     hash: String,
     bytes: usize,
@@ -151,13 +148,13 @@ struct Entry {
 }
 
 /// The erasures that a restored home has yet to repeat, as one.
-pub(crate) struct Due {
+pub struct Due {
     pub erasure: Erasure,
     /// The time of the latest. What has begun since then is not from the backup.
     pub until: TimeMs,
 }
 
-pub(crate) struct ErasureLog(PathBuf);
+pub struct ErasureLog(PathBuf);
 
 impl ErasureLog {
     pub fn of(home: &Path) -> Self {

@@ -2,29 +2,24 @@
 
 use std::io::{self, Write};
 
+use folklore_api::{ApiError, ApiResult, ExportLine, ExportRequest, LessonLine, LineEvidence, OtherBanks};
+use folklore_banks::local_bank;
 use folklore_fixes::{step::message_words, tags::Tags};
+use folklore_ingest::Ingest;
+use folklore_privacy::{LessonSource, Readers, Redactions, redacted};
 use folklore_protocol::{BankId, Lesson, LessonId, Standing, State};
+use folklore_recall::{Approvals, Audience, Eligibility, LessonAuthor};
+use folklore_scope::environment::environment_of;
 use folklore_store::{
     example::{Example, Hidden},
     lesson_class::Classified,
     storage::bank::BankInfo,
 };
+use folklore_workspace::project;
 
 use super::cannot;
-use crate::{
-    api::{ApiError, ApiResult, ExportLine, ExportRequest, LessonLine, LineEvidence, OtherBanks},
-    banks::engine::local_bank,
-    environment::environment_of,
-    learning::ingest::Ingest,
-    privacy::{
-        readers::{LessonSource, Readers},
-        sanitize::{Redactions, redacted},
-    },
-    recall::{Approvals, Audience, Eligibility, authorship::LessonAuthor},
-    workspace::project,
-};
 
-pub(crate) struct Export<'a> {
+pub struct Export<'a> {
     pub ingest: &'a Ingest,
     pub approvals: &'a Approvals,
     pub request: &'a ExportRequest,

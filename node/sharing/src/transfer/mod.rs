@@ -2,22 +2,22 @@
 //!
 //! Everything here blocks, and streams its data. Only ids are held in memory.
 
-pub(crate) mod armor;
-pub(crate) mod backup;
-pub(crate) mod bundle;
+pub mod armor;
+pub mod backup;
+pub mod bundle;
 pub(crate) mod container;
 pub(crate) mod contribution;
 pub(crate) mod erasures;
 pub(crate) mod export;
-pub(crate) mod markdown;
+pub mod markdown;
 pub(crate) mod playbook_contribution;
-pub(crate) mod replaced;
+pub mod replaced;
 pub(crate) mod revocations;
 
-use crate::api::ApiError;
+use folklore_api::ApiError;
 
 /// Describes an I/O error that prevented `action`.
-pub(crate) fn cannot(action: impl std::fmt::Display) -> impl Fn(std::io::Error) -> ApiError {
+pub fn cannot(action: impl std::fmt::Display) -> impl Fn(std::io::Error) -> ApiError {
     move |error| {
         let message = format!("cannot {action}: {error}");
         match error.kind() {

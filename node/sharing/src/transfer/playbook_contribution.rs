@@ -1,10 +1,12 @@
 //! A playbook's contribution to a public bank: several parts, and the ends of their earlier copies, as one
-//! [text](super::armor).
+//! [text](crate::transfer::armor).
 
 use std::io;
 
+use folklore_api::CONTRIBUTION_TAG;
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{AuthorId, BankId, Claim, Incoming, Lesson, LessonId, Record};
+use folklore_scope::PLACED_TAG;
 
 use super::{
     armor::{self, Armored, MAX_TEXT_BYTES},
@@ -12,13 +14,12 @@ use super::{
     container::invalid,
     contribution::{SignedContribution, introduction, readable_lesson},
 };
-use crate::{api::CONTRIBUTION_TAG, scope::PLACED_TAG};
 
 /// The reason of a published part's withdrawal. It is stored and read back, so never reword it.
 pub(crate) const DROPPED: &str = "its author's playbook no longer has it";
 
 /// Records of one author.
-pub(crate) struct SignedPlaybook {
+pub struct SignedPlaybook {
     pub bank: BankId,
     pub author: AuthorId,
     entries: Vec<Entry>,
@@ -31,7 +32,7 @@ enum Entry {
 }
 
 /// Whatever `folklore share` or `folklore dispute` has made.
-pub(crate) enum AnyContribution {
+pub enum AnyContribution {
     Single(Box<SignedContribution>),
     Playbook(SignedPlaybook),
 }

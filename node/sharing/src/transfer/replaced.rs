@@ -19,7 +19,7 @@ pub(super) fn folders(home: &Path) -> Vec<PathBuf> {
 }
 
 /// Names the folders that may have a copy of any erased text. The files at the top of a home have no runs or lessons.
-pub(crate) fn warnings(home: &Path) -> Vec<String> {
+pub fn warnings(home: &Path) -> Vec<String> {
     let with_text = folders(home).into_iter().filter(|folder| folders_in(folder).next().is_some());
     let warning = |folder: PathBuf| {
         format!("{} has the data directory that a restore replaced, and may keep the text: delete it", folder.display())

@@ -7,23 +7,17 @@ use std::{
     path::{self, Path},
 };
 
+use folklore_api::ApiResult;
+use folklore_config::{Home, HomeLock, SWARM_KEY, SuppliedTokens, drop_tokens_missing_from, private_files};
 use folklore_protocol::{Claim, Record, Statement};
 use folklore_store::storage::bank::Store;
 use serde::Serialize;
 
 use super::cannot;
-use crate::{
-    api::ApiResult,
-    config::{
-        SuppliedTokens,
-        home::{Home, HomeLock, SWARM_KEY, drop_tokens_missing_from},
-        private_files,
-    },
-};
 
 /// What a restore has taken over from the home that it replaces.
 #[derive(Debug, Default, Serialize)]
-pub(crate) struct Revocations {
+pub struct Revocations {
     /// Whether the replaced home is a later state of the restored one, and all its revocations could be read.
     pub revocations_kept: bool,
     /// The backup's tokens that stay revoked.

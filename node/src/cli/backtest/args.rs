@@ -6,10 +6,10 @@ use std::{
 };
 
 use clap::Args;
+use folklore_api::{ApiError, ApiResult};
 use folklore_models::chat::ChatProvider;
 
 use crate::{
-    api::{ApiError, ApiResult},
     backtest::{Models, Options, wording::quoted},
     cli::{
         fleet::{api_at, apis, checked_key_file, checked_url, model_name},

@@ -1,22 +1,17 @@
 //! `folklore bank discover`: lists the banks that a project's dependencies name, and follows the chosen ones.
 
 use clap::Args;
+use folklore_api::{ApiError, ApiResult, CommunityRequest, ErrorCode, MailboxList, MailboxRequest, MailboxStatus};
+use folklore_client::typed;
+use folklore_config::{Home, JoinedMailbox};
+use folklore_scope::Ecosystem;
+use folklore_sharing::checked_location;
+use folklore_workspace::{NamedBanks, Project, remote};
 use serde::Serialize;
 
-use crate::{
-    api::{ApiError, ApiResult, CommunityRequest, ErrorCode, MailboxList, MailboxRequest, MailboxStatus},
-    cli::{
-        Context, installed, prompt, team,
-        words::{count, one_line, table},
-    },
-    config::home::Home,
-    interfaces::client::typed,
-    packages::Ecosystem,
-    sharing::{community::checked_location, mailbox::JoinedMailbox},
-    workspace::{
-        dependencies::NamedBanks,
-        project::{Project, remote},
-    },
+use crate::cli::{
+    Context, installed, prompt, team,
+    words::{count, one_line, table},
 };
 
 const MAX_URL_BYTES: usize = 500;

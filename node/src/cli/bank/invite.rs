@@ -3,12 +3,10 @@
 use std::num::{NonZeroU32, NonZeroU64};
 
 use clap::Args;
+use folklore_api::{ApiResult, BankInviteResponse, InviteRequest, Tickets};
+use folklore_client::typed;
 
-use crate::{
-    api::{ApiResult, BankInviteResponse, InviteRequest, Tickets},
-    cli::{Context, input::seconds, reachability},
-    interfaces::client::typed,
-};
+use crate::cli::{Context, input::seconds, reachability};
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct InviteArgs {

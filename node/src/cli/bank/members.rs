@@ -1,14 +1,12 @@
 //! The `folklore bank` subcommands that list and change members.
 
 use clap::Subcommand;
+use folklore_api::{self as api, ApiResult, BankChange, InvitationInfo, MemberInfo, MemberList};
+use folklore_client::{Client, typed};
 
-use crate::{
-    api::{self, ApiResult, BankChange, InvitationInfo, MemberInfo, MemberList},
-    cli::{
-        Context,
-        words::{bank_label, count, indent, short_hash, table, whole_bank},
-    },
-    interfaces::client::{Client, typed},
+use crate::cli::{
+    Context,
+    words::{bank_label, count, indent, short_hash, table, whole_bank},
 };
 
 #[derive(Debug, Subcommand)]

@@ -4,14 +4,12 @@ use clap::{
     Args, Command,
     builder::{BoolishValueParser, TypedValueParser},
 };
+use folklore_api::{ApiResult, BankChange, BankPolicy, BankRequest, PolicyUpdate};
 
 use super::members::consequences;
-use crate::{
-    api::{ApiResult, BankChange, BankPolicy, BankRequest, PolicyUpdate},
-    cli::{
-        Context,
-        words::{bank_label, fields, whole_bank},
-    },
+use crate::cli::{
+    Context,
+    words::{bank_label, fields, whole_bank},
 };
 
 /// Stands for an empty list.

@@ -3,21 +3,21 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use folklore_api::{
+    ApiError, ApiResult, CommunityRequest, FolderChanges, FolderRequest, GitEnvironment, PublishedFolder,
+};
+use folklore_client::{Client, typed};
+use folklore_config::{Home, UpOptions};
 use folklore_os::dirs::canonicalize;
 use folklore_protocol::Keypair;
+use folklore_sharing::BankFolder;
 use serde_json::{json, value::RawValue};
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
-use crate::{
-    api::{ApiError, ApiResult, CommunityRequest, FolderChanges, FolderRequest, GitEnvironment, PublishedFolder},
-    cli::{
-        Context, team,
-        words::{count, one_line},
-    },
-    config::{home::Home, settings::UpOptions},
-    interfaces::client::{Client, typed},
-    sharing::bank_folder::BankFolder,
+use crate::cli::{
+    Context, team,
+    words::{count, one_line},
 };
 
 const KEY_VARIABLE: &str = "FOLKLORE_CURATOR_KEY";
@@ -118,7 +118,7 @@ async fn publish_as(key: &Keypair, request: &FolderRequest) -> ApiResult<Box<Raw
     let stop = CancellationToken::new();
     let (ready, is_ready) = oneshot::channel();
     let options = UpOptions { no_listen: true, ..UpOptions::default() };
-    let daemon = Box::pin(crate::daemon::run(home, lock, options, stop.clone(), ready));
+    let daemon = Box::pin(folklore_daemon::run(home, lock, options, stop.clone(), ready));
     let call = async {
         let _stopping = stop.drop_guard();
         is_ready.await.map_err(|_| ApiError::failed("the temporary daemon did not start"))?;

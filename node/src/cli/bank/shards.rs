@@ -3,14 +3,12 @@
 use std::{ffi::OsString, path::PathBuf};
 
 use clap::Args;
+use folklore_api::{ApiError, ApiResult, BankCreateRequest, BankInfo, InviteRequest, Shard};
+use folklore_client::typed;
 use folklore_net::Address;
 
 use super::invite;
-use crate::{
-    api::{ApiError, ApiResult, BankCreateRequest, BankInfo, InviteRequest, Shard},
-    cli::{Context, background, import},
-    interfaces::client::typed,
-};
+use crate::cli::{Context, background, import};
 
 /// The options of `bank create --shards` and `bank join --shard`. Both flags have the id `sharding`.
 #[derive(Debug, Args)]

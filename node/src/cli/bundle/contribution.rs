@@ -2,23 +2,17 @@
 
 use std::io::{Seek, Write};
 
+use folklore_api::{
+    ApiError, ApiResult, BankListResponse, BundleReport, EndorseRequest, ErrorCode, ShowRequest, ShowResponse,
+};
+use folklore_client::{Client, typed};
+use folklore_protocol::State as LessonState;
+use folklore_sharing::{Armored, ContributionSubject, SignedContribution, cannot};
 use serde::Serialize;
 
-use crate::{
-    api::{
-        ApiError, ApiResult, BankListResponse, BundleReport, EndorseRequest, ErrorCode, LessonState, ShowRequest,
-        ShowResponse,
-    },
-    cli::{
-        Context, EXIT_SKIPPED, prompt,
-        words::{indent, short_hash, short_id},
-    },
-    interfaces::client::{Client, typed},
-    sharing::transfer::{
-        armor::Armored,
-        cannot,
-        contribution::{ContributionSubject, SignedContribution},
-    },
+use crate::cli::{
+    Context, EXIT_SKIPPED, prompt,
+    words::{indent, short_hash, short_id},
 };
 
 #[derive(Serialize)]

@@ -1,16 +1,15 @@
 //! `folklore bundle read` for the text with a playbook's parts.
 
+use folklore_api::{ApiResult, BundleReport, EndorseRequest, ErrorCode};
+use folklore_client::Client;
+use folklore_protocol::State as LessonState;
+use folklore_sharing::SignedPlaybook;
 use serde::Serialize;
 
 use super::contribution::{check_public, show, store};
-use crate::{
-    api::{ApiResult, BundleReport, EndorseRequest, ErrorCode, LessonState},
-    cli::{
-        Context, EXIT_SKIPPED, prompt,
-        words::{count, indent, len, short_id},
-    },
-    interfaces::client::Client,
-    sharing::transfer::playbook_contribution::SignedPlaybook,
+use crate::cli::{
+    Context, EXIT_SKIPPED, prompt,
+    words::{count, indent, len, short_id},
 };
 
 #[derive(Serialize)]

@@ -2,16 +2,14 @@
 
 use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 
+use folklore_api::{Check, ErrorCode};
+use folklore_pacing::timing;
 use serde::Deserialize;
 
-use crate::{
-    api::{Check, ErrorCode},
-    cli::{
-        Context, gateway,
-        up::home_config,
-        words::{bank_label, count},
-    },
-    timing,
+use crate::cli::{
+    Context, gateway,
+    up::home_config,
+    words::{bank_label, count},
 };
 
 const NAME: &str = "gateway";

@@ -3,18 +3,13 @@
 use std::path::Path;
 
 use clap::ValueEnum;
+use folklore_api::{BankRequest, Check, ErrorCode};
+use folklore_client::Client;
+use folklore_hooks::{FailureLog, InstalledHook, installed_hooks, untrusted_events};
 use folklore_os::process;
+use folklore_workspace::{Agent, transcripts_dir};
 
-use crate::{
-    api::{BankRequest, Check, ErrorCode},
-    cli::{installed::uses_home, words::count},
-    interfaces::{
-        client::Client,
-        hooks::FailureLog,
-        install::{InstalledHook, installed_hooks, untrusted_events},
-    },
-    workspace::coding_agents::{Agent, transcripts_dir},
-};
+use crate::cli::{installed::uses_home, words::count};
 
 pub(crate) async fn check(dir: &Path) -> Vec<Check> {
     let mut checks = Vec::new();

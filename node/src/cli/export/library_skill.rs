@@ -2,17 +2,15 @@
 
 use std::{collections::BTreeSet, fs, io, path::Path};
 
+use folklore_api::LessonLine;
 use folklore_os::Replacement;
 use folklore_protocol::Lesson;
+use folklore_scope::Scope;
+use folklore_sharing::{BankFolder, markdown};
 
 use super::{
     Report,
     skills::{FILE, MAX_NAME_BYTES, front_matter},
-};
-use crate::{
-    api::LessonLine,
-    scope::Scope,
-    sharing::{bank_folder::BankFolder, transfer::markdown},
 };
 
 /// Differs from the marker of a node's lessons, whose export would remove this skill as stale.

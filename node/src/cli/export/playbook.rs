@@ -2,19 +2,17 @@
 
 use std::path::{Path, PathBuf};
 
+use folklore_api::{ApiError, ApiResult, FolderExport, LessonQuery};
+use folklore_client::typed;
+use folklore_sharing::{PlaybookFolder, cannot};
+use folklore_workspace::project::name_in;
 use serde::Serialize;
 
 use super::project;
-use crate::{
-    api::{ApiError, ApiResult, FolderExport, LessonQuery},
-    cli::{
-        Context,
-        incomplete::{self, Taken},
-        words::{count, len},
-    },
-    interfaces::client::typed,
-    sharing::{playbook_folder::PlaybookFolder, transfer::cannot},
-    workspace::project::name_in,
+use crate::cli::{
+    Context,
+    incomplete::{self, Taken},
+    words::{count, len},
 };
 
 #[derive(Serialize)]

@@ -2,14 +2,13 @@
 
 use std::path::Path;
 
-use crate::{
-    api::{ApiError, ApiResult, LessonPage, LessonQuery},
-    cli::{Context, input},
-    interfaces::client::typed,
-    privacy::sanitize::brief,
-    sharing::transfer::cannot,
-    workspace::project::{self, Project},
-};
+use folklore_api::{ApiError, ApiResult, LessonPage, LessonQuery};
+use folklore_client::typed;
+use folklore_formats::brief;
+use folklore_sharing::cannot;
+use folklore_workspace::{Project, project};
+
+use crate::cli::{Context, input};
 
 pub(super) enum Selected {
     /// The project in a folder. Its export also has the lessons that belong to no project.

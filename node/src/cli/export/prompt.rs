@@ -7,17 +7,16 @@ use std::{
     path::Path,
 };
 
+use folklore_api::{ApiResult, BankListResponse, LessonLine};
+use folklore_client::typed;
+use folklore_recall::compact;
+use folklore_scope::Place;
+use folklore_sharing::markdown;
+
 use super::{Lessons, writer};
-use crate::{
-    api::{ApiResult, BankListResponse, LessonLine},
-    cli::{
-        Context,
-        files::{is_stdio, replacement},
-    },
-    interfaces::client::typed,
-    recall::compact,
-    scope::Place,
-    sharing::transfer::markdown,
+use crate::cli::{
+    Context,
+    files::{is_stdio, replacement},
 };
 
 /// The names of the banks that strangers may teach in.

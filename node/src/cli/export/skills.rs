@@ -6,16 +6,13 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_api::LessonLine;
 use folklore_os::Replacement;
 use folklore_protocol::canonical::shorten;
+use folklore_recall::triggers;
+use folklore_sharing::markdown::{self, CAUTION};
 use folklore_store::run::one_line;
 use serde_json::json;
-
-use crate::{
-    api::LessonLine,
-    recall::triggers,
-    sharing::transfer::markdown::{self, CAUTION},
-};
 
 pub(super) const FILE: &str = "SKILL.md";
 const MARKER: &str = "<!-- The next folklore export replaces or removes this skill, unless you delete this line. -->";

@@ -3,21 +3,16 @@
 use std::{cmp::Reverse, path::Path, time::Duration};
 
 use super::options::SiteArgs;
+use folklore_api::{ApiError, ApiResult, TimeMs};
+use folklore_config::{Config, InductionOptions, Target};
 use folklore_models::{
     Endpoint,
     call::{CallError, Patience},
     chat::{ChatModel, ChatProvider, ModelProblem, Prompt},
 };
+use folklore_pacing::timing;
 
-use crate::{
-    api::{ApiError, ApiResult, TimeMs},
-    cli::Context,
-    config::{
-        Config,
-        induction::{InductionOptions, Target},
-    },
-    timing,
-};
+use crate::cli::Context;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_SUGGESTIONS: usize = 8;

@@ -10,6 +10,8 @@ use clap::{
     Args,
     builder::{BoolishValueParser, TypedValueParser},
 };
+use folklore_api::{ApiError, ApiResult};
+use folklore_config::{Change, Config, GatewaySettings, InductionOptions, induction::is_same_address};
 use folklore_models::{
     Endpoint, Secret,
     chat::{ChatProvider, check_model_name},
@@ -18,15 +20,7 @@ use folklore_net::{Address, Scope};
 use reqwest::Url;
 use serde_json::json;
 
-use crate::{
-    api::{ApiError, ApiResult},
-    cli::{Context, input::one_of, prompt, up::home_config},
-    config::{
-        Change, Config,
-        induction::{InductionOptions, is_same_address},
-        settings::GatewaySettings,
-    },
-};
+use crate::cli::{Context, input::one_of, prompt, up::home_config};
 
 #[derive(Debug, Clone, Default, PartialEq, Args)]
 pub(in crate::cli) struct SiteArgs {

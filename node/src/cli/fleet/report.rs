@@ -1,20 +1,18 @@
 //! What the `fleet` subcommands print: a site's set-up as its daemon reports it, and the next steps.
 
+use folklore_api::{
+    ApiResult, BankInfo, BankLabel, BankPolicy, BankRequest, CaseRetention, RetentionPolicy, RetentionReport,
+    RetentionRequest, Status,
+};
+use folklore_client::typed;
 use folklore_net::{Address, Scope};
 use serde::Serialize;
 
 use super::{TICKET_DAYS, options::join_options};
-use crate::{
-    api::{
-        ApiResult, BankInfo, BankLabel, BankPolicy, BankRequest, CaseRetention, RetentionPolicy, RetentionReport,
-        RetentionRequest, Status,
-    },
-    cli::{
-        Context, bank, gateway, retention,
-        up::home_config,
-        words::{fields, indent, short_hash, whole_bank},
-    },
-    interfaces::client::typed,
+use crate::cli::{
+    Context, bank, gateway, retention,
+    up::home_config,
+    words::{fields, indent, short_hash, whole_bank},
 };
 
 #[derive(Serialize)]

@@ -2,21 +2,19 @@
 
 use std::{num::NonZeroU64, path::Path};
 
+use folklore_api::{ApiError, ApiResult, NamedBankRequest, RetentionPolicy, RetentionReport, RetentionRequest};
+use folklore_client::{detach, typed};
+use folklore_config::{Change, Config, FLEET_WINDOW, Home, TomlEdit};
 use serde_json::Value;
 
 use super::{model_check, options::SiteArgs};
-use crate::{
-    api::{ApiError, ApiResult, NamedBankRequest, RetentionPolicy, RetentionReport, RetentionRequest},
-    cli::{
-        Context,
-        background::{ensure_running, probe},
-        download_notice, restart,
-        running::running_flags,
-        up::home_config,
-        words::short_hash,
-    },
-    config::{Change, Config, TomlEdit, home::Home, induction::FLEET_WINDOW},
-    interfaces::client::{detach, typed},
+use crate::cli::{
+    Context,
+    background::{ensure_running, probe},
+    download_notice, restart,
+    running::running_flags,
+    up::home_config,
+    words::short_hash,
 };
 
 /// How long a home that `fleet init` or `fleet join` creates keeps finished runs.

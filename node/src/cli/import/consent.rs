@@ -2,15 +2,15 @@
 
 use std::fs;
 
+use folklore_api::{ApiResult, BankLabel, ImportEvent, ImportReport, ImportRequest, ImportedFile};
+use folklore_client::Client;
+use folklore_formats::{ImportNotes, NoteKind};
+
 use super::{note_line, start};
-use crate::{
-    api::{ApiResult, BankLabel, ImportEvent, ImportNotes, ImportReport, ImportRequest, ImportedFile, NoteKind},
-    cli::{
-        Context,
-        prompt::{confirm, declined},
-        words::{bank_label, bytes, count, len},
-    },
-    interfaces::client::Client,
+use crate::cli::{
+    Context,
+    prompt::{confirm, declined},
+    words::{bank_label, bytes, count, len},
 };
 
 /// An import is large from this number of lessons, runs or model jobs.

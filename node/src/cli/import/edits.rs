@@ -5,17 +5,16 @@ use std::{
     time::Duration,
 };
 
+use folklore_api::{
+    ApiError, ApiResult, DEFAULT_INDUCE, FileAction, FileChange, FolderImport, RuleFile, RuleFolder, Skipped, Span,
+};
+use folklore_client::typed;
+use folklore_sharing::{AGENTS_DIR, MANIFEST_FILE, PlaybookFolder};
+
 use super::{ImportArgs, name_of, skipped_line};
-use crate::{
-    api::{
-        ApiError, ApiResult, DEFAULT_INDUCE, FileAction, FileChange, FolderImport, RuleFile, RuleFolder, Skipped, Span,
-    },
-    cli::{
-        Context, prompt,
-        words::{count, len},
-    },
-    interfaces::client::typed,
-    sharing::playbook_folder::{AGENTS_DIR, MANIFEST_FILE, PlaybookFolder},
+use crate::cli::{
+    Context, prompt,
+    words::{count, len},
 };
 
 const ROUTE: &str = "lessons/import";

@@ -2,13 +2,12 @@
 
 use std::time::Duration;
 
-use crate::{
-    api::{ApiResult, ErrorCode, HeldOutCases, ImportHistory, PastImport, UndoRequest, UndoneImport},
-    cli::{
-        Context,
-        words::{bank_label, count, table, with_lines},
-    },
-    interfaces::client::typed,
+use folklore_api::{ApiResult, ErrorCode, HeldOutCases, ImportHistory, PastImport, UndoRequest, UndoneImport};
+use folklore_client::typed;
+
+use crate::cli::{
+    Context,
+    words::{bank_label, count, table, with_lines},
 };
 
 /// Withdrawing millions of lessons takes minutes.

@@ -2,17 +2,17 @@
 //!
 //! An import without `--bank` goes to the default bank. So only a person's answer sends it to the team instead.
 
+use folklore_api::{ApiResult, BankLabel, ImportRequest, ResolvedBank};
+use folklore_client::Client;
+use folklore_config::team_bank;
+use folklore_formats::NoteKind;
+use folklore_workspace::Project;
+
 use super::{consent::preview, name_of, note_line};
-use crate::{
-    api::{ApiResult, BankLabel, ImportRequest, NoteKind, ResolvedBank},
-    cli::{
-        Context,
-        prompt::confirm,
-        words::{bank_label, count, indent, len, table},
-    },
-    interfaces::client::Client,
-    sharing::mailbox::team_bank,
-    workspace::project::Project,
+use crate::cli::{
+    Context,
+    prompt::confirm,
+    words::{bank_label, count, indent, len, table},
 };
 
 const SHOWN_FILES: usize = 20;

@@ -2,16 +2,15 @@
 
 use std::fmt;
 
+use folklore_api::{ApiError, ApiResult, BankListResponse, ErrorCode, LOCAL_BANK, MIN_ID_PREFIX, ShardedBank, Ticket};
+use folklore_banks::whole_bank;
+use folklore_client::typed;
+use folklore_config::{Home, HomeError};
+use folklore_hooks::installed_hooks;
 use serde::Serialize;
 
 use super::{InstallArgs, Target};
-use crate::{
-    api::{ApiError, ApiResult, BankListResponse, ErrorCode, LOCAL_BANK, MIN_ID_PREFIX, ShardedBank, ticket::Ticket},
-    banks::shards::whole_bank,
-    cli::{Context, background, installed, prompt::ask, words::short_node},
-    config::home::{Home, HomeError},
-    interfaces::{client::typed, install::installed_hooks},
-};
+use crate::cli::{Context, background, installed, prompt::ask, words::short_node};
 
 /// A private bank's full id grants access to it, and settings files get published, so they hold only a prefix.
 const ID_PREFIX_CHARS: usize = 16;

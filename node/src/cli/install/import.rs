@@ -1,20 +1,18 @@
 //! Ends an installation with a scan of the transcripts that the client has already written.
 
+use folklore_api::{ApiResult, Skipped};
+use folklore_workspace::transcripts_dir;
+use folklore_writer::ScanOptions;
 use serde::Serialize;
 
 use super::{InstallArgs, bank::Sharing};
-use crate::{
-    api::{ApiResult, Skipped},
-    cli::{
-        Context,
-        scan::{
-            self,
-            learn::{Offer, RULES},
-            report::{self, DEFAULT_LIMIT},
-        },
+use crate::cli::{
+    Context,
+    scan::{
+        self,
+        learn::{Offer, RULES},
+        report::{self, DEFAULT_LIMIT},
     },
-    learning::scan::ScanOptions,
-    workspace::coding_agents::transcripts_dir,
 };
 
 /// Both parts are null if no transcripts were looked for.

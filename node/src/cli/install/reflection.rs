@@ -2,20 +2,18 @@
 
 use std::path::{Path, PathBuf};
 
+use folklore_api::{ApiError, ApiResult};
+use folklore_client::detach;
+use folklore_config as config;
 use folklore_models::headless::{Client, ClientModel};
+use folklore_workspace::{Agent, path_variable};
 use serde::Serialize;
 
 use super::InstallArgs;
-use crate::{
-    api::{ApiError, ApiResult},
-    cli::{
-        Context,
-        prompt::{confirm, is_interactive},
-        up::SavedFlags,
-    },
-    config,
-    interfaces::client::detach,
-    workspace::coding_agents::{Agent, path_variable},
+use crate::cli::{
+    Context,
+    prompt::{confirm, is_interactive},
+    up::SavedFlags,
 };
 
 /// Spares a subscription's rate limit. Further jobs wait.
@@ -113,7 +111,7 @@ pub(super) fn offer(args: &InstallArgs, context: &mut Context) -> ApiResult<Opti
         let entry = serde_json::json!(format!("{}={}", client.folder_variable(), folder.display()));
         settings += &format!("client_env = [{entry}]\n");
     }
-    let path = config::add_section(&home, "induction", &settings)?;
+    let path = config::toml_file::add_section(&home, "induction", &settings)?;
     report.enabled = Some(author);
     say(
         context,

@@ -3,16 +3,14 @@
 use std::path::Path;
 
 use clap::ValueEnum;
+use folklore_api::{ApiError, ApiResult};
+use folklore_hooks::{
+    CheckoutSetup, HookCommand, InstallScope, has_portable_hooks, hooks_file, set_hooks, set_up_checkout,
+};
+use folklore_workspace::{Agent, Project};
 
 use super::{Edit, Target, locate};
-use crate::{
-    api::{ApiError, ApiResult},
-    cli::Context,
-    interfaces::install::{
-        CheckoutSetup, HookCommand, InstallScope, has_portable_hooks, hooks_file, set_hooks, set_up_checkout,
-    },
-    workspace::{coding_agents::Agent, project::Project},
-};
+use crate::cli::Context;
 
 /// Registers no MCP server: on a laptop, the project's idle entry would replace the user's working one.
 pub(super) fn write_hooks(target: &Target, context: &mut Context) -> ApiResult<u8> {

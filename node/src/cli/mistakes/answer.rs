@@ -1,12 +1,10 @@
 //! `folklore mistakes answer`: settle a question that feedback has left.
 
 use clap::Args;
+use folklore_api::{AnswerQuestionRequest, AnsweredQuestion, ApiResult, short_id};
+use folklore_client::typed;
 
-use crate::{
-    api::{AnswerQuestionRequest, AnsweredQuestion, ApiResult, short_id},
-    cli::Context,
-    interfaces::client::typed,
-};
+use crate::cli::Context;
 
 #[derive(Debug, Args)]
 pub(super) struct AnswerArgs {

@@ -1,9 +1,10 @@
 //! The text of `mistakes`. Whatever a model, a user or another site wrote is quoted on one line.
 
-use crate::{
-    api::{Author, MistakeCounts, MistakeFix, MistakeInfo, MistakeState, MistakesReport, Question, ReportingSite},
-    cli::words::{ago, author, count, indent, len, one_line, short_id, short_node, table},
+use folklore_api::{
+    Author, MistakeCounts, MistakeFix, MistakeInfo, MistakeState, MistakesReport, Question, ReportingSite,
 };
+
+use crate::cli::words::{ago, author, count, indent, len, one_line, short_id, short_node, table};
 
 const NONE_KNOWN: &str =
     "No mistake is known. One is listed once the learning model has read a failed run or its feedback.";

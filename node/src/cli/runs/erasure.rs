@@ -1,15 +1,13 @@
 //! `folklore runs drop`: erase runs by name, or all that has some words.
 
 use clap::Args;
+use folklore_api::{ApiResult, DropRunRequest, DroppedRun, ErasureReport, ErasureRequest};
+use folklore_client::typed;
 
-use crate::{
-    api::{ApiResult, DropRunRequest, DroppedRun, ErasureReport, ErasureRequest},
-    cli::{
-        Context,
-        retention::ERASE_TIMEOUT,
-        words::{count, short_node, table},
-    },
-    interfaces::client::typed,
+use crate::cli::{
+    Context,
+    retention::ERASE_TIMEOUT,
+    words::{count, short_node, table},
 };
 
 #[derive(Debug, Args)]

@@ -1,13 +1,12 @@
 //! `folklore runs --feedback`: find the finished runs that someone has found fault with.
 
-use crate::{
-    api::{ApiResult, RecentRuns, RecentRunsRequest},
-    cli::{
-        Context,
-        words::{count, len, one_line},
-    },
-    conversations::gateway_run_name,
-    interfaces::client::typed,
+use folklore_api::{ApiResult, RecentRuns, RecentRunsRequest};
+use folklore_client::typed;
+use folklore_event_handlers::gateway_run_name;
+
+use crate::cli::{
+    Context,
+    words::{count, len, one_line},
 };
 
 pub(super) async fn search(words: String, agent: Option<String>, context: &mut Context) -> ApiResult<u8> {

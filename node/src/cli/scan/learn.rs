@@ -5,34 +5,26 @@ use std::{
     time::Duration,
 };
 
+use folklore_api::{
+    ApiError, ApiResult, BankLabel, BankListResponse, ImportReport, PrivateImportRequest, ScannedErrors, Skipped,
+};
+use folklore_api_server::MAX_BODY_BYTES;
+use folklore_banks::local_bank;
+use folklore_client::{Client, outdated, typed};
+use folklore_config::{Home, JoinedMailbox};
+use folklore_formats::NoteKind;
 use folklore_models::headless;
+use folklore_privacy::{LessonSource, Readers, redacted};
+use folklore_workspace::{Agent, Project};
+use folklore_writer::{Cost, Scan, ScannedProject};
 use indicatif::HumanCount;
 use serde::Serialize;
 
 use super::report::note_skipped;
-use crate::{
-    api::{
-        ApiError, ApiResult, BankLabel, BankListResponse, ImportReport, NoteKind, PrivateImportRequest, ScannedErrors,
-        Skipped,
-    },
-    banks::engine::local_bank,
-    cli::{
-        Context, background,
-        prompt::{ask, is_interactive},
-        words::{count, indent, len, table},
-    },
-    config::home::Home,
-    interfaces::{
-        client::{Client, outdated, typed},
-        http::MAX_BODY_BYTES,
-    },
-    learning::scan::{Cost, Scan, ScannedProject},
-    privacy::{
-        readers::{LessonSource, Readers},
-        sanitize::redacted,
-    },
-    sharing::mailbox,
-    workspace::{coding_agents::Agent, project::Project},
+use crate::cli::{
+    Context, background,
+    prompt::{ask, is_interactive},
+    words::{count, indent, len, table},
 };
 
 /// The author that needs no model.
@@ -202,7 +194,7 @@ impl Offer<'_> {
         if typed::<BankListResponse>(&client.get("banks").await?)?.banks.iter().any(|it| it.id == id && it.public) {
             return Err(ApiError::refused(format!("'{name}' is public: lessons from transcripts need a private bank")));
         }
-        let mailbox = mailbox::JoinedMailbox::load(&Home::at(home))?.into_iter().find(|it| it.bank == id);
+        let mailbox = JoinedMailbox::load(&Home::at(home))?.into_iter().find(|it| it.bank == id);
         let readers = mailbox.map_or(Readers::Members, |mailbox| mailbox.readers());
         Ok(Some(Target { id, name: bank_name, readers }))
     }

@@ -1,16 +1,14 @@
 //! The result of a scan, as JSON and as text.
 
+use folklore_api::{CureRequest, Cures, Skipped, short_id};
+use folklore_client::Client;
 use folklore_store::run::{one_line, shorten};
+use folklore_writer::{Cost, RecurringError, Scan, ScannedProject};
 use serde::Serialize;
 
-use crate::{
-    api::{CureRequest, Cures, Skipped, short_id},
-    cli::{
-        Context,
-        words::{bytes, count, indent, len, table},
-    },
-    interfaces::client::Client,
-    learning::scan::{Cost, RecurringError, Scan, ScannedProject},
+use crate::cli::{
+    Context,
+    words::{bytes, count, indent, len, table},
 };
 
 pub(in crate::cli) const DEFAULT_LIMIT: usize = 15;

@@ -8,11 +8,14 @@ use std::{
 };
 
 use clap::ValueEnum;
+use folklore_api::ApiError;
+use folklore_client::detach;
+use folklore_config::private_files::optional;
 use folklore_os::{Replacement, dirs, private};
 use serde::Serialize;
 
 use super::definition::{Definition, Role};
-use crate::{api::ApiError, cli::install::program_path, config::private_files::optional, interfaces::client::detach};
+use crate::cli::install::program_path;
 
 /// What the daemon needs to find `git`, a coding agent, its models and certificates. None holds a secret.
 const VARIABLES: [&str; 10] = [

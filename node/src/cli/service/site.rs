@@ -7,6 +7,8 @@ use std::{
 };
 
 use clap::{Args, Parser};
+use folklore_api::{ApiError, ApiResult};
+use folklore_config::GatewaySettings;
 use serde::Serialize;
 use tokio::net::TcpStream;
 
@@ -14,13 +16,9 @@ use super::{
     POLL_INTERVAL, START_TIMEOUT,
     manager::{Manager, Service},
 };
-use crate::{
-    api::{ApiError, ApiResult},
-    cli::{
-        Cli, Context, down,
-        fleet::{self, SiteArgs},
-    },
-    config::settings::GatewaySettings,
+use crate::cli::{
+    Cli, Context, down,
+    fleet::{self, SiteArgs},
 };
 
 const MAX_GATEWAYS: u16 = 64;

@@ -2,16 +2,14 @@
 
 use std::path::Path;
 
+use folklore_api::{ApiError, ApiResult, LeftOutPart, PartAction, PartChange, SharePlaybookRequest, SharedPlaybook};
+use folklore_client::typed;
 use serde::Serialize;
 
 use super::{TextFile, deliver, how_to_send, lesson_fields};
-use crate::{
-    api::{ApiError, ApiResult, LeftOutPart, PartAction, PartChange, SharePlaybookRequest, SharedPlaybook},
-    cli::{
-        Context, prompt, team,
-        words::{count, indent, len, one_line, short_id},
-    },
-    interfaces::client::typed,
+use crate::cli::{
+    Context, prompt, team,
+    words::{count, indent, len, one_line, short_id},
 };
 
 const ROUTE: &str = "share/playbook";

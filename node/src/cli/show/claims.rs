@@ -1,14 +1,12 @@
 //! Words what members have claimed about a lesson, and the evidence of its authors.
 
+use folklore_api::{ClaimView, EvidenceView, MCP_AGENT, SHELL_AGENT};
+use folklore_privacy::RunKind;
 use folklore_protocol::{CREDIT_PREFIX, Outcome};
+use folklore_recall::{LessonAuthor, authorship::UNNAMED_MODEL};
 use folklore_store::example;
 
-use crate::{
-    api::{ClaimView, EvidenceView, MCP_AGENT, SHELL_AGENT},
-    cli::words::{indent, with_lines},
-    privacy::run_policy::RunKind,
-    recall::authorship::{LessonAuthor, UNNAMED_MODEL},
-};
+use crate::cli::words::{indent, with_lines};
 
 /// A claim's time and what its `author` did, with the evidence or the reason below.
 pub(super) fn text(claim: &ClaimView, author: &str) -> String {
@@ -95,9 +93,9 @@ fn judgement(EvidenceView { outcome, judged_by, induced_by, .. }: &EvidenceView)
 #[cfg(test)]
 mod tests {
     use folklore_formats::IMPORTED;
+    use folklore_recall::FROM_CORRECTION;
 
     use super::*;
-    use crate::recall::results::FROM_CORRECTION;
 
     fn said(outcome: Outcome, attempts: u32, [agent, judged_by, induced_by]: [&str; 3]) -> String {
         let (agent, judged_by, induced_by) = (agent.into(), judged_by.into(), induced_by.into());

@@ -1,17 +1,15 @@
 //! Prints the versions of a lesson, with their changed words and the runs behind them.
 
+use folklore_api::{
+    ApiResult, MAX_SOURCE_RUNS, RuleChange, RuleChangeKind, RuleHistory, RuleHistoryRequest, ShowResponse, SourceRun,
+    SourcedChange, Span, VersionStatus, WriterKind,
+};
+use folklore_client::{Client, typed};
 use folklore_store::run::shorten;
 
-use crate::{
-    api::{
-        ApiResult, MAX_SOURCE_RUNS, RuleChange, RuleChangeKind, RuleHistory, RuleHistoryRequest, ShowResponse,
-        SourceRun, SourcedChange, Span, VersionStatus, WriterKind,
-    },
-    cli::{
-        trail::site_name,
-        words::{count, fields, indent, one_line, short_hash, short_id, with_lines},
-    },
-    interfaces::client::{Client, typed},
+use crate::cli::{
+    trail::site_name,
+    words::{count, fields, indent, one_line, short_hash, short_id, with_lines},
 };
 
 const VERSIONS: usize = 10;

@@ -1,10 +1,10 @@
 //! Words a lesson's state, and the votes and reports behind it.
 
+use folklore_api::{ReportCounts, RoutineState, ShowResponse, Standing, TrustExplanation, VoteInfo};
+use folklore_protocol::State as LessonState;
+
 use super::claims::deed;
-use crate::{
-    api::{LessonState, ReportCounts, RoutineState, ShowResponse, Standing, TrustExplanation, VoteInfo},
-    cli::words::{author, count, fields, short_id, short_node, with_lines},
-};
+use crate::cli::words::{author, count, fields, short_id, short_node, with_lines};
 
 /// Whether agents get the lesson, and on a second line who backs it.
 pub(super) fn state(lesson: &ShowResponse) -> String {

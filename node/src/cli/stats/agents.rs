@@ -1,10 +1,9 @@
 //! What each agent's runs cost, in `folklore stats`.
 
+use folklore_api::{AgentStats, CostTotals, dollar_text};
+
 use super::overview::{MAX_TREND_ROWS, step_start};
-use crate::{
-    api::{AgentStats, CostTotals, dollar_text},
-    cli::words::{count, indent, table, with_lines},
-};
+use crate::cli::words::{count, indent, table, with_lines};
 
 /// The agents with the most runs get a table of their trend. The dashboard and the JSON have all.
 const MAX_TRENDS: usize = 3;

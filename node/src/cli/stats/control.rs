@@ -1,9 +1,8 @@
 //! The control group's comparisons in `folklore stats`.
 
-use crate::{
-    api::{AgentStats, ControlComparison, CostComparison, Measure, dollar_text, signed_dollar_text},
-    cli::words::{indent, table, with_lines},
-};
+use folklore_api::{AgentStats, ControlComparison, CostComparison, Measure, dollar_text, signed_dollar_text};
+
+use crate::cli::words::{indent, table, with_lines};
 
 /// The comparison of all agents, and then those of single agents that differ from it.
 pub(super) fn sections(overall: &ControlComparison, agents: &[AgentStats]) -> Vec<String> {

@@ -1,9 +1,8 @@
 //! The pass rates and the cost in `folklore stats`.
 
-use crate::{
-    api::{GradeCounts, GradeStats, ProjectGrades, TimeMs, TrendPoint, UsageCounts},
-    cli::words::{count, indent, table, with_lines},
-};
+use folklore_api::{GradeCounts, GradeStats, ProjectGrades, TimeMs, TrendPoint, UsageCounts};
+
+use crate::cli::words::{count, indent, table, with_lines};
 
 /// A longer trend has several steps in each row.
 pub(super) const MAX_TREND_ROWS: usize = 10;

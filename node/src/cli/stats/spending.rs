@@ -1,10 +1,9 @@
 //! Each model's tokens, and the money, in `folklore stats`.
 
-use crate::{
-    api::{ModelSpending, Money, Saving, Stats, dollar_text, missing_prices_text, signed_dollar_text},
-    cli::words::{count, indent, table, with_lines},
-    config::settings::priced_name,
-};
+use folklore_api::{ModelSpending, Money, Saving, Stats, dollar_text, missing_prices_text, signed_dollar_text};
+use folklore_config::priced_name;
+
+use crate::cli::words::{count, indent, table, with_lines};
 
 const PRICES_HINT: &str = "To see money, give each model `input` and `output` under [prices.\"MODEL\"] in the data \
                            directory's folklore.toml, in dollars for a million tokens, and restart the daemon.";

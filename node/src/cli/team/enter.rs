@@ -3,23 +3,19 @@
 use std::collections::BTreeSet;
 
 use clap::{Args, ValueEnum};
+use folklore_api::{ApiError, ApiResult, ErrorCode, GitEnvironment, TeamJoined, TeamRequest};
+use folklore_client::typed;
+use folklore_config::Drift;
+use folklore_hooks::installed_hooks;
+use folklore_workspace::{Agent, Project, TeamFile, project::OPT_OUT_FILE, remote, user_dir};
 use serde::Serialize;
 
 use super::{call, current_project, exit_code, moved, report, without_remote};
-use crate::{
-    api::{ApiError, ApiResult, ErrorCode, GitEnvironment, TeamJoined, TeamRequest},
-    cli::{
-        Context,
-        background::ensure_running,
-        install, prompt,
-        words::{count, indent, len},
-    },
-    interfaces::{client::typed, install::installed_hooks},
-    sharing::mailbox::Drift,
-    workspace::{
-        coding_agents::{Agent, user_dir},
-        project::{OPT_OUT_FILE, Project, TeamFile, remote},
-    },
+use crate::cli::{
+    Context,
+    background::ensure_running,
+    install, prompt,
+    words::{count, indent, len},
 };
 
 /// Leaves room for the suffix that makes a bank's name unique.

@@ -1,7 +1,10 @@
 //! What commands do about the checkout that they run in, whose remote or team file may have changed.
 
+use folklore_config::Drift;
+use folklore_workspace::ProjectHistory;
+
 use super::current_project;
-use crate::{cli::Context, sharing::mailbox::Drift, workspace::project::ProjectHistory};
+use crate::cli::Context;
 
 /// Notes the name of the checkout in the current directory.
 pub(in crate::cli) fn observe_checkout(context: &mut Context) {

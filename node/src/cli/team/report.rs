@@ -1,11 +1,10 @@
 //! The text of `team status` and `team sync`.
 
-use crate::{
-    api::{ErrorCode, MailboxList, MailboxStatus, TeamMember},
-    cli::{
-        Context,
-        words::{ago, count, fields, indent, len, table},
-    },
+use folklore_api::{ErrorCode, MailboxList, MailboxStatus, TeamMember};
+
+use crate::cli::{
+    Context,
+    words::{ago, count, fields, indent, len, table},
 };
 
 pub(super) const FOLLOWS: &str =

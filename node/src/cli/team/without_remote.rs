@@ -2,12 +2,9 @@
 
 use std::path::Path;
 
-use crate::{
-    api::{ApiError, ApiResult},
-    config::home::Home,
-    sharing::mailbox::JoinedMailbox,
-    workspace::project::{Project, TeamFile, remote},
-};
+use folklore_api::{ApiError, ApiResult};
+use folklore_config::{Home, JoinedMailbox};
+use folklore_workspace::{Project, TeamFile, remote};
 
 /// The project under the name that its team knows, and the URL of the mailbox if that is known.
 pub(super) fn locate(project: Project, file: &TeamFile, home: &Path, ci: bool) -> ApiResult<(Project, Option<String>)> {

@@ -2,12 +2,9 @@
 
 use std::{fs, path::Path};
 
+use folklore_api::{ApiError, ApiResult};
 use folklore_os::dirs::canonicalize;
-
-use crate::{
-    api::{ApiError, ApiResult},
-    sharing::transfer::cannot,
-};
+use folklore_sharing::cannot;
 
 const FILE: &str = "AGENTS.md";
 const HEADING: &str = "## Lessons for every task";

@@ -1,11 +1,9 @@
 //! The text output of `tidy`. It tells an agent that has nothing but a shell how to go on.
 
+use folklore_api::{AppliedPlan, DescribedChange, TidyBacklog, TidyWork};
 use folklore_protocol::canonical::shorten;
 
-use crate::{
-    api::{AppliedPlan, DescribedChange, TidyBacklog, TidyWork},
-    cli::words::{count, indent, len, one_line, short_id},
-};
+use crate::cli::words::{count, indent, len, one_line, short_id};
 
 /// The part of an unchanged text that is shown.
 const EXCERPT_BYTES: usize = 100;

@@ -7,17 +7,10 @@ use std::{
 };
 
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, parser::ValueSource, value_parser};
+use folklore_api::ApiResult;
+use folklore_config::{Config, EMBEDDERS, LOG_FORMATS, UpOptions, induction::PROVIDERS};
+use folklore_listener::BindError;
 use folklore_net::Address;
-
-use crate::{
-    api::ApiResult,
-    config::{
-        Config,
-        induction::PROVIDERS,
-        settings::{EMBEDDERS, LOG_FORMATS, UpOptions},
-    },
-    interfaces::http::bind::BindError,
-};
 
 static DEFAULT_HTTP: LazyLock<String> = LazyLock::new(|| UpOptions::default().http.to_string());
 
@@ -26,7 +19,7 @@ pub(in crate::cli) struct UpArgs(pub(super) ArgMatches);
 
 impl UpArgs {
     pub fn config_alone(&self, dir: &Path) -> ApiResult<Config> {
-        crate::migrations::before_reading_settings(dir, &self.0)?;
+        folklore_daemon::before_reading_settings(dir, &self.0)?;
         Config::load(dir, &self.0)
     }
 

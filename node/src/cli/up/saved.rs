@@ -7,13 +7,11 @@ use std::{
 };
 
 use clap::{ArgMatches, Args, Command, parser::ValueSource};
+use folklore_api::{ApiError, ApiResult};
+use folklore_config::{Config, private_files as files};
 use serde::{Deserialize, Serialize};
 
 use super::UpArgs;
-use crate::{
-    api::{ApiError, ApiResult},
-    config::{Config, private_files as files},
-};
 
 /// These flags say how to start one process, and are no settings.
 const TRANSIENT: [&str; 3] = ["detach", "background", "service"];

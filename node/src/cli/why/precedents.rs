@@ -1,13 +1,11 @@
 //! The section of `why` that leads from a run's precedents to their cases.
 
+use folklore_api::{GivenPrecedent, PrecedentAnswer, PrecedentCase, RunReport};
+use folklore_formats::brief;
 use folklore_store::run::one_line;
 
 use super::section;
-use crate::{
-    api::{GivenPrecedent, PrecedentAnswer, PrecedentCase, RunReport},
-    cli::words::{count, indent, short_node, with_lines},
-    privacy::sanitize::brief,
-};
+use crate::cli::words::{count, indent, short_node, with_lines};
 
 /// `None` if the run is not meant to get any.
 pub(super) fn given(run: &RunReport) -> Option<String> {

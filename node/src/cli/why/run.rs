@@ -1,9 +1,9 @@
 //! The sections of `why` that follow a run from its outcome through its model jobs to its lessons.
 
+use folklore_api::{Feedback, JobState, JobView, RunCost, RunPrice, RunReport, dollar_text, missing_prices_text};
 use folklore_protocol::Outcome;
 
 use crate::{
-    api::{Feedback, JobState, JobView, RunCost, RunPrice, RunReport, dollar_text, missing_prices_text},
     backtest::wording::grouped,
     cli::words::{bank_label, count, indent, one_line, short_hash, with_lines},
 };

@@ -2,18 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_api::{ConversationReport, ShowResponse};
+use folklore_scope::{PackageVersions, package_of};
 use folklore_store::run::one_line;
+use folklore_workspace::{Dependencies, Project, VersionInUse, touched::from_root};
 
-use crate::{
-    api::{ConversationReport, ShowResponse},
-    cli::words::table,
-    packages::{PackageVersions, package_of},
-    workspace::{
-        dependencies::{Dependencies, VersionInUse},
-        project::Project,
-        touched::from_root,
-    },
-};
+use crate::cli::words::table;
 
 /// By package, as in `pypi:httpx`.
 pub(super) type Versions = BTreeMap<String, BTreeSet<VersionInUse>>;

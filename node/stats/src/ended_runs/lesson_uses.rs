@@ -4,14 +4,12 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use folklore_api::{LessonRuns, RunOutcomes};
 use folklore_protocol::{BankId, LessonId, Outcome};
+use folklore_scope::environment;
 use serde::{Deserialize, Serialize};
 
 use super::{EndedKind, EndedRun, EndedRuns};
-use crate::{
-    api::{LessonRuns, RunOutcomes},
-    environment,
-};
 
 /// The lessons by which one run can be found.
 const MAX_LESSONS: usize = 128;
@@ -19,7 +17,7 @@ const KEY_BYTES: usize = 6;
 
 /// The start of a lesson's id. Whole ids would take most of the index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub(crate) struct LessonKey(u64);
+pub struct LessonKey(u64);
 
 impl LessonKey {
     pub fn of(id: &LessonId) -> Self {
@@ -30,7 +28,7 @@ impl LessonKey {
 /// The lessons of one run. Each list is a part of the one before it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct LessonUses {
+pub struct LessonUses {
     pub given: Vec<LessonKey>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub called: Vec<LessonKey>,
@@ -64,11 +62,11 @@ impl LessonUses {
 }
 
 /// The lessons to count, each with its environment. That is `None` for production.
-pub(crate) type CountedLessons = HashMap<LessonKey, Option<String>>;
+pub type CountedLessons = HashMap<LessonKey, Option<String>>;
 
 /// The runs that got some lessons.
 #[derive(Default)]
-pub(crate) struct UseCounts {
+pub struct UseCounts {
     pub by_lesson: BTreeMap<LessonKey, LessonRuns>,
     /// A run that got several of the lessons counts once.
     pub together: LessonRuns,

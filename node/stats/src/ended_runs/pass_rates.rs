@@ -2,14 +2,12 @@
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
+use folklore_api::{GradeCounts, GradeStats, MAX_STATS_DAYS, PassRateTrend, ProjectGrades, TimeMs, TrendPoint};
 use folklore_protocol::BankId;
+use folklore_scope::environment;
 
 use super::{EndedRuns, OTHER_PROJECTS, Table};
-use crate::{
-    api::{GradeCounts, GradeStats, MAX_STATS_DAYS, PassRateTrend, ProjectGrades, TimeMs, TrendPoint},
-    environment,
-    stats::days::{DAY_MS, first_ms, step_for_runs},
-};
+use crate::days::{DAY_MS, first_ms, step_for_runs};
 
 /// The projects that are told apart. Those with the fewest graded runs are summed.
 const MAX_PROJECTS: usize = 32;
@@ -42,7 +40,7 @@ impl Table {
 
 impl EndedRuns {
     /// The graded runs of `banks` in the last `days` days. The totals are production's, if it has any.
-    pub fn pass_rates(&self, banks: &[BankId], now: TimeMs, days: u64) -> GradeStats {
+    pub(crate) fn pass_rates(&self, banks: &[BankId], now: TimeMs, days: u64) -> GradeStats {
         let since_ms = first_ms(now, days);
         let table = self.table.lock();
         let mut samples = table.samples();
@@ -108,7 +106,7 @@ impl EndedRuns {
     }
 
     /// The graded runs of all banks and all time.
-    pub fn totals_by_project(&self) -> Vec<(String, GradeCounts)> {
+    pub(crate) fn totals_by_project(&self) -> Vec<(String, GradeCounts)> {
         by_project(&self.table.lock().samples())
     }
 }

@@ -5,12 +5,10 @@
 
 use std::collections::BTreeMap;
 
+use folklore_api::ScannedConversation;
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    api::ScannedConversation,
-    stats::{counts_file::short_hash, days::Day},
-};
+use crate::{counts_file::short_hash, days::Day};
 
 /// The sessions that are remembered for one error. The occurrences in further ones are counted without attribution.
 pub(super) const MAX_LIVE_SESSIONS: usize = 64;

@@ -1,12 +1,12 @@
 //! Decides which errors of a failed step are counted, and under which key. `scan` and the statistics agree on both.
 
+use folklore_api::ErrorExample;
 use folklore_fixes::{Analysis, Cause, CauseKind, Dismissal, ErrorSignature, causes_in};
 
 use super::example::{error_example, example_of};
-use crate::api::ErrorExample;
 
 /// One occurrence of an error. Its texts are redacted.
-pub(in crate::stats) struct Occurrence {
+pub(crate) struct Occurrence {
     /// The [`Cause::id`] under which it is counted.
     pub cause: String,
     pub example: ErrorExample,
@@ -33,17 +33,17 @@ impl Occurrence {
 }
 
 /// The keys under which the errors of a step are counted. Empty if the step did not fail.
-pub(crate) fn counted_causes(analysis: &Analysis) -> Vec<String> {
+pub fn counted_causes(analysis: &Analysis) -> Vec<String> {
     Occurrence::of_step(analysis).into_iter().map(|occurrence| occurrence.cause).collect()
 }
 
 /// The first cause and all lint rules. Further error lines mostly follow from the first.
-pub(crate) fn independent(causes: &[Cause]) -> impl Iterator<Item = &Cause> {
+pub fn independent(causes: &[Cause]) -> impl Iterator<Item = &Cause> {
     causes.iter().enumerate().filter(|(n, cause)| *n == 0 || cause.kind == CauseKind::LintRule).map(|(_, cause)| cause)
 }
 
 /// The tags under which the history counts a step's causes. No lesson prevents a slip or a failing test.
-pub(crate) fn learnable_tags(causes: &[Cause]) -> impl Iterator<Item = &str> {
+pub fn learnable_tags(causes: &[Cause]) -> impl Iterator<Item = &str> {
     causes.iter().filter(|cause| Dismissal::of_kind(cause.kind).is_none()).flat_map(Cause::tags)
 }
 

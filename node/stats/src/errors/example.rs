@@ -1,13 +1,10 @@
 //! The example that the statistics keep of an error: redacted, and within size limits.
 
+use folklore_api::ErrorExample;
 use folklore_fixes::{Cause, CauseKind, ToolKind};
+use folklore_privacy::{redacted, without_markers};
 use folklore_protocol::canonical::shorten;
 use folklore_store::run::clean;
-
-use crate::{
-    api::ErrorExample,
-    privacy::sanitize::{redacted, without_markers},
-};
 
 const MAX_LINE_BYTES: usize = 300;
 const MAX_TOOL_BYTES: usize = 128;
@@ -16,12 +13,12 @@ const MAX_COMMAND_BYTES: usize = 200;
 const MAX_FIX_BYTES: usize = 300;
 
 /// The tool that an action calls. `None` for a shell command.
-pub(crate) fn tool_name(action: &str) -> Option<&str> {
+pub fn tool_name(action: &str) -> Option<&str> {
     action.split_once(' ').filter(|(_, arguments)| arguments.starts_with("{\"")).map(|(tool, _)| tool)
 }
 
 /// Like [`tool_name`], redacted for the statistics. A call without arguments names its tool too.
-pub(in crate::stats) fn failed_tool(action: &str) -> Option<String> {
+pub(crate) fn failed_tool(action: &str) -> Option<String> {
     let name = tool_name(action).or(action.strip_suffix(" {}"))?;
     // A message's action begins with a word and a colon.
     let is_name =
@@ -29,18 +26,18 @@ pub(in crate::stats) fn failed_tool(action: &str) -> Option<String> {
     (is_name && name.len() <= MAX_TOOL_BYTES).then(|| redacted(name))
 }
 
-pub(in crate::stats) fn error_example(tag: String, line: &str) -> ErrorExample {
+pub(crate) fn error_example(tag: String, line: &str) -> ErrorExample {
     ErrorExample { tag, line: shorten(line, MAX_LINE_BYTES), command: None, fix: None }
 }
 
-pub(crate) fn example_of(cause: &Cause) -> ErrorExample {
+pub fn example_of(cause: &Cause) -> ErrorExample {
     let line = if cause.kind == CauseKind::LintRule { &cause.text } else { &cause.line };
     error_example(cause.exact_tag.clone(), line)
 }
 
 /// Adds the masked action that failed. A tool's arguments and an edit mostly hold the contents of files, so only
 /// the name of the tool is kept, and nothing of a shell command that edits.
-pub(crate) fn with_command(example: ErrorExample, action: &str) -> ErrorExample {
+pub fn with_command(example: ErrorExample, action: &str) -> ErrorExample {
     let command = match tool_name(action) {
         Some(tool) => Some(tool),
         None if ToolKind::of_action(action) == ToolKind::Edit => None,
@@ -50,13 +47,13 @@ pub(crate) fn with_command(example: ErrorExample, action: &str) -> ErrorExample 
 }
 
 /// Adds the masked commands that got past the error, one on each line.
-pub(crate) fn with_fix(example: ErrorExample, commands: &str) -> ErrorExample {
+pub fn with_fix(example: ErrorExample, commands: &str) -> ErrorExample {
     let fix = without_markers(commands);
     ErrorExample { fix: (fix.len() <= MAX_FIX_BYTES).then_some(fix), ..example }
 }
 
 /// An example from a client, redacted and within the limits.
-pub(in crate::stats) fn sanitized_example(given: ErrorExample) -> ErrorExample {
+pub(crate) fn sanitized_example(given: ErrorExample) -> ErrorExample {
     let sanitize = |text: &str| redacted(&clean(text));
     let mut example = error_example(given.tag, &sanitize(&given.line));
     if let Some(command) = given.command {

@@ -5,13 +5,11 @@
 
 use std::{cmp::Reverse, collections::BTreeMap, path::PathBuf};
 
+use folklore_config::private_files::FileError;
 use folklore_protocol::LessonId;
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    config::private_files::FileError,
-    stats::counts_file::{CountsFile, short_hash},
-};
+use crate::counts_file::{CountsFile, short_hash};
 
 const MAX_ERRORS: usize = 8_192;
 /// Conversations that are remembered per error, so that interleaved ones count once each.
@@ -26,7 +24,7 @@ const RETURN_WEIGHT: u32 = 2;
 /// What is known about one error in one project.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Recurrence {
+pub struct Recurrence {
     pub conversations: u32,
     /// The latest episode about it.
     pub episode: Option<String>,
@@ -103,7 +101,7 @@ impl Recurrence {
 /// By project tag, then by error tag.
 type Projects = BTreeMap<String, BTreeMap<String, Recurrence>>;
 
-pub(crate) struct ErrorHistory(CountsFile<Projects>);
+pub struct ErrorHistory(CountsFile<Projects>);
 
 impl ErrorHistory {
     /// An unreadable file restarts the counts from zero.

@@ -9,19 +9,13 @@
 //! | [`ErrorOccurrences`] | a failed step or a query | one example | 90 days, or until its run is erased | `stats`, `cure` |
 
 mod attribution;
-mod counted;
+pub(crate) mod counted;
 pub(crate) mod example;
-mod history;
-mod occurrences;
+pub(crate) mod history;
+pub(crate) mod occurrences;
 
-pub(super) use self::{
+pub(crate) use self::{
     counted::Occurrence,
     example::failed_tool,
-    occurrences::{ErrorOccurrences, FailureContext, Scope},
-};
-pub(crate) use self::{
-    counted::{counted_causes, independent, learnable_tags},
-    example::tool_name,
-    history::{ErrorHistory, Recurrence},
-    occurrences::{CountedError, ErrorSource},
+    occurrences::{CountedError, ErrorOccurrences, ErrorSource, FailureContext, Scope},
 };

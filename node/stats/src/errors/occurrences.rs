@@ -9,6 +9,7 @@ use std::{
     ops::RangeInclusive,
 };
 
+use folklore_api::{ErrorExample, MAX_SCANNED_SESSIONS, RepeatedError, ScannedError, TimeMs};
 use folklore_fixes::tags::PROJECT_PREFIX;
 use folklore_protocol::BankId;
 use serde::{Deserialize, Serialize};
@@ -18,11 +19,8 @@ use super::{
     counted::{Occurrence, cause_of},
 };
 use crate::{
-    api::{ErrorExample, MAX_SCANNED_SESSIONS, RepeatedError, ScannedError, TimeMs},
-    stats::{
-        counts_file::short_hash,
-        days::{Day, day_of},
-    },
+    counts_file::short_hash,
+    days::{Day, day_of},
 };
 
 const MAX_ERRORS: usize = 256;
@@ -34,7 +32,7 @@ const LOOKUP_MS: u64 = 60_000;
 /// Where an error was seen, which decides who may read its line.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum ErrorSource {
+pub enum ErrorSource {
     Query,
     Run,
     Conversation,
@@ -42,13 +40,13 @@ pub(crate) enum ErrorSource {
 
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(transparent)]
-pub(in crate::stats) struct ErrorOccurrences {
+pub(crate) struct ErrorOccurrences {
     /// Least recently seen first.
     rows: Vec<TrackedError>,
 }
 
 /// Where a failure occurred.
-pub(in crate::stats) struct FailureContext<'a> {
+pub(crate) struct FailureContext<'a> {
     pub bank: BankId,
     pub source: ErrorSource,
     /// The project's tag. Empty if it is not known.
@@ -60,7 +58,7 @@ pub(in crate::stats) struct FailureContext<'a> {
 }
 
 /// The errors that a report covers.
-pub(in crate::stats) struct Scope<'a> {
+pub(crate) struct Scope<'a> {
     pub period: RangeInclusive<Day>,
     pub banks: &'a [String],
     pub sources: &'a [ErrorSource],
@@ -69,7 +67,7 @@ pub(in crate::stats) struct Scope<'a> {
 }
 
 /// An error with its count over all its rows.
-pub(crate) struct CountedError {
+pub struct CountedError {
     /// Without its fix.
     pub error: RepeatedError,
     /// The latest of the most detailed occurrences.
@@ -321,17 +319,17 @@ impl ErrorOccurrences {
 
 #[cfg(test)]
 mod tests {
+    use folklore_api::{MAX_STATS_DAYS, ScannedConversation};
     use folklore_fixes::ErrorSignature;
 
     use super::*;
-    use crate::stats::errors::example::{error_example, with_fix};
     use crate::{
-        api::{MAX_STATS_DAYS, ScannedConversation},
-        stats::{
-            days::{DAY_MS, period},
-            errors::attribution::MAX_LIVE_SESSIONS,
-            usage::ledger::Ledger,
+        days::{DAY_MS, period},
+        errors::{
+            attribution::MAX_LIVE_SESSIONS,
+            example::{error_example, with_fix},
         },
+        usage::ledger::Ledger,
     };
 
     const BANK: BankId = BankId([1; 32]);
@@ -428,7 +426,7 @@ mod tests {
             error.example.command = Some(quotes[..200].to_owned());
         }
         let dir = tempfile::tempdir().unwrap();
-        let home = crate::config::home::Home::at(dir.path());
+        let home = folklore_config::Home::at(dir.path());
         home.write_compact_json("stats.json", &ledger).unwrap();
         assert_eq!(home.read_json::<Ledger>("stats.json", "").unwrap().unwrap().days, ledger.days);
     }

@@ -2,16 +2,14 @@
 
 use std::fmt;
 
+use folklore_api::{AgentStats, ControlComparison, Measure};
 use prometheus_client::{
     encoding::{DescriptorEncoder, EncodeMetric},
     metrics::{MetricType, gauge::ConstGauge},
 };
 use serde_json::json;
 
-use crate::{
-    api::{AgentStats, ControlComparison, Measure},
-    stats::usage::AgentReport,
-};
+use crate::usage::AgentReport;
 
 /// The label of the comparison of all agents together.
 const ALL_AGENTS: &str = "(all)";

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use folklore_api::{BankHealth, BankState, LoadHealth, MemberState, SiteBacklog, TimeMs};
 use parking_lot::Mutex;
 use prometheus_client::{
     collector::Collector,
@@ -9,14 +10,12 @@ use prometheus_client::{
     metrics::{MetricType, counter::ConstCounter, gauge::ConstGauge},
 };
 
-use crate::api::{BankHealth, BankState, LoadHealth, MemberState, SiteBacklog, TimeMs};
-
 /// The members per bank that get a series. Those in trouble come first.
 const MAX_MEMBER_SERIES: usize = 128;
 const MAX_ANSWER_SERIES: usize = 16;
 
 #[derive(Debug, Default)]
-pub(crate) struct HealthSample {
+pub struct HealthSample {
     pub banks: Vec<BankSample>,
     pub duplicate_identities: u64,
     pub load: LoadHealth,
@@ -31,7 +30,7 @@ pub(crate) struct HealthSample {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct ReviewSample {
+pub struct ReviewSample {
     pub banks: Vec<QueueSample>,
     /// Whether the counts may be too low.
     pub is_partial: bool,
@@ -39,7 +38,7 @@ pub(crate) struct ReviewSample {
 
 /// The lessons of one bank that need a person.
 #[derive(Debug)]
-pub(crate) struct QueueSample {
+pub struct QueueSample {
     pub label: String,
     /// This node's queue, by kind.
     pub kinds: [(&'static str, u64); 5],
@@ -47,7 +46,7 @@ pub(crate) struct QueueSample {
 }
 
 #[derive(Debug)]
-pub(crate) struct BankSample {
+pub struct BankSample {
     pub label: String,
     pub lessons: u64,
     pub examples: u64,
@@ -78,7 +77,7 @@ const BANK_GAUGES: [(&str, &str, Reading); 10] = [
 
 /// Encodes the latest sample, if there is one.
 #[derive(Debug, Default)]
-pub(crate) struct HealthGauges(Mutex<Option<HealthSample>>);
+pub struct HealthGauges(Mutex<Option<HealthSample>>);
 
 impl HealthGauges {
     pub fn set(&self, sample: HealthSample) {

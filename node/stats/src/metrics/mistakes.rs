@@ -10,11 +10,11 @@ use prometheus_client::{
 };
 
 /// Values by a label's value.
-type Series = Vec<(&'static str, u32)>;
+pub type Series = Vec<(&'static str, u32)>;
 
 /// The numbers of one bank in production.
 #[derive(Debug)]
-pub(crate) struct MistakesSample {
+pub struct MistakesSample {
     pub label: String,
     pub states: Series,
     pub runs: Series,
@@ -23,7 +23,7 @@ pub(crate) struct MistakesSample {
 
 /// Encodes the latest samples.
 #[derive(Debug, Default)]
-pub(crate) struct MistakeGauges(Mutex<Vec<MistakesSample>>);
+pub struct MistakeGauges(Mutex<Vec<MistakesSample>>);
 
 impl MistakeGauges {
     pub fn set(&self, samples: Vec<MistakesSample>) {

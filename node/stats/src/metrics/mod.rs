@@ -5,12 +5,11 @@
 //! name and a short hash, because a bank's id grants read access.
 
 mod agents;
-mod health;
+pub(crate) mod health;
 pub(crate) mod induction;
-mod mistakes;
+pub(crate) mod mistakes;
 mod overview;
 mod spending;
-mod text_format;
 
 use std::{
     collections::BTreeMap,
@@ -35,11 +34,6 @@ use prometheus_client::{
 };
 
 use self::{health::HealthGauges, induction::Meter, mistakes::MistakeGauges, overview::Overview};
-pub(crate) use self::{
-    health::{BankSample, HealthSample, QueueSample, ReviewSample},
-    mistakes::MistakesSample,
-    text_format::to_prometheus_text,
-};
 
 /// Banks with a label of their own; the records of all others are shown together.
 pub const MAX_BANK_LABELS: usize = 32;
@@ -85,13 +79,13 @@ struct Kind {
 /// Ours, to be counted, and libp2p's.
 pub struct Metrics {
     /// The counts that outlive the process.
-    pub(crate) usage: Arc<super::usage::Usage>,
+    pub usage: Arc<super::usage::Usage>,
     registry: Registry,
     libp2p: Arc<libp2p::metrics::Metrics>,
     state: Arc<Mutex<MetricsState>>,
-    pub(crate) health: Arc<HealthGauges>,
-    pub(crate) mistakes: Arc<MistakeGauges>,
-    pub(crate) started: Instant,
+    pub health: Arc<HealthGauges>,
+    pub mistakes: Arc<MistakeGauges>,
+    pub started: Instant,
     messages: Family<MessageLabels, Counter>,
     message_bytes: Family<MessageLabels, Counter>,
     reconcile_bytes: Family<DirectionLabel, Counter>,
@@ -214,12 +208,12 @@ impl Metrics {
         Ok(out)
     }
 
-    pub(crate) fn set_wire_bytes(&self, direction: Direction, total: u64) {
+    pub fn set_wire_bytes(&self, direction: Direction, total: u64) {
         let counter = self.wire_bytes.get_or_create(&DirectionLabel { direction: direction.label() });
         counter.inner().fetch_max(total, std::sync::atomic::Ordering::Relaxed);
     }
 
-    pub(crate) fn frame(&self, direction: Direction, kind: &'static str, bytes: usize) {
+    pub fn frame(&self, direction: Direction, kind: &'static str, bytes: usize) {
         let labels = MessageLabels { direction: direction.label(), kind };
         self.messages.get_or_create(&labels).inc();
         self.message_bytes.get_or_create(&labels).inc_by(bytes as u64);
@@ -406,7 +400,7 @@ mod tests {
     };
 
     use super::*;
-    use crate::stats::metrics::induction::Used;
+    use crate::metrics::induction::Used;
 
     /// Each sample's value by its name and labels.
     fn samples(text: &str) -> BTreeMap<String, f64> {
@@ -454,7 +448,7 @@ mod tests {
             ("folklore_bodies_received_total{kind=\"duplicate\"}", Box::new(|| m.pushed_body(true))),
             ("folklore_added_tokens_total", Box::new(move || m.usage.sent_to_model(bank, 40))),
             ("folklore_routine_calls_total{outcome=\"returned\"}", {
-                Box::new(|| m.usage.routine_calls.count(crate::stats::routine_calls::CallOutcome::Returned))
+                Box::new(|| m.usage.routine_calls.count(crate::routine_calls::CallOutcome::Returned))
             }),
             ("folklore_sessions_total", Box::new(|| m.session())),
             ("folklore_sessions_ended_total{kind=\"circuit-ended\"}", Box::new(|| m.session_ended("circuit-ended"))),

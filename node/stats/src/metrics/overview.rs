@@ -2,16 +2,14 @@
 
 use std::{collections::BTreeMap, fmt, sync::Arc};
 
+use folklore_api::{DEFAULT_STATS_DAYS, GradeCounts};
 use prometheus_client::{
     collector::Collector,
     encoding::{DescriptorEncoder, EncodeMetric},
     metrics::{MetricType, counter::ConstCounter, gauge::ConstGauge},
 };
 
-use crate::{
-    api::{DEFAULT_STATS_DAYS, GradeCounts},
-    stats::usage::{AgentReport, Usage},
-};
+use crate::usage::{AgentReport, Usage};
 
 #[derive(Debug)]
 pub(super) struct Overview(pub Arc<Usage>);

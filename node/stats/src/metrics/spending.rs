@@ -2,16 +2,14 @@
 
 use std::fmt;
 
+use folklore_api::{ModelRole, Money};
+use folklore_config::TOKEN_KINDS;
 use prometheus_client::{
     encoding::{DescriptorEncoder, EncodeMetric},
     metrics::{MetricType, counter::ConstCounter, gauge::ConstGauge},
 };
 
-use crate::{
-    api::{ModelRole, Money},
-    config::settings::TOKEN_KINDS,
-    stats::usage::Usage,
-};
+use crate::usage::Usage;
 
 pub(super) fn encode(usage: &Usage, money: Option<&Money>, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
     let prices = usage.prices();

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::Row;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct GivenRuns {
+pub struct GivenRuns {
     pub runs: u32,
     pub graded: u32,
 }

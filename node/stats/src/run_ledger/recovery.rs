@@ -5,13 +5,13 @@
 
 use std::ops::Range;
 
+use folklore_config::private_files::FileError;
 use folklore_protocol::{BankId, results::LessonResults};
 
 use super::{
     BankLesson, RunLedger,
     table::{Line, Restore},
 };
-use crate::config::private_files::FileError;
 
 impl RunLedger {
     /// Notes that the home has just been restored from a copy.

@@ -22,7 +22,7 @@ const MAX_BASE_LESSONS: usize = 20_000;
 
 /// How many runs have counted in a bank. A new label counts as a further run. These say when to publish.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct RunCounts {
+pub struct RunCounts {
     pub graded: u64,
     pub ungraded: u64,
 }

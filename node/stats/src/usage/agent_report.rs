@@ -2,7 +2,10 @@
 
 use std::{cmp::Reverse, sync::Arc};
 
+use folklore_api::{AgentStats, ControlComparison, CostPoint, CostTotals, ModelRole, ModelSpending, Money, TimeMs};
+use folklore_config::Prices;
 use folklore_protocol::BankId;
+use folklore_scope::environment;
 use folklore_store::example::agent::are_same_name;
 
 use super::{
@@ -11,15 +14,10 @@ use super::{
     spending,
 };
 use crate::{
-    api::{AgentStats, ControlComparison, CostPoint, CostTotals, ModelRole, ModelSpending, Money, TimeMs},
-    config::settings::Prices,
-    environment,
-    stats::{
-        agents::{AgentKey, ByAgent, NameOf, NamedKey, with_total},
-        billing::Charge,
-        days::{DAY_MS, Day, day_of, first_ms, step_for_runs},
-        ended_runs::{EndedKind, EndedRun},
-    },
+    agents::{AgentKey, ByAgent, NameOf, NamedKey, with_total},
+    billing::Charge,
+    days::{DAY_MS, Day, day_of, first_ms, step_for_runs},
+    ended_runs::{EndedKind, EndedRun},
 };
 
 /// The agents that are reported: those with the most runs. It also bounds the labels of the metrics.
@@ -56,7 +54,7 @@ impl Activity<'_> {
 
 impl Usage {
     /// The last `days` days of `banks`, or else of all banks. `only` is the name of the one agent to list.
-    pub fn agent_report(&self, banks: Option<&[BankId]>, days: u64, only: Option<&str>) -> AgentReport {
+    pub(crate) fn agent_report(&self, banks: Option<&[BankId]>, days: u64, only: Option<&str>) -> AgentReport {
         let now = TimeMs::now();
         let since_ms = first_ms(now, days);
         let bank_names: Option<Vec<String>> = banks.map(|banks| banks.iter().map(ToString::to_string).collect());

@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 
 use data_encoding::HEXLOWER;
+use folklore_api::TimeMs;
 use folklore_protocol::RecordId;
 use serde::{Deserialize, Serialize};
-
-use crate::api::TimeMs;
 
 const MAX_RECORDS: usize = 4_096;
 /// The bytes of a record's id that name it here.

@@ -10,16 +10,14 @@ mod verdict;
 
 use std::{collections::BTreeMap, path::Path, sync::LazyLock};
 
+use folklore_api::{MAX_STATS_DAYS, RunCost, TimeMs};
+use folklore_config::private_files::{FileError, HOOKS_DIR};
 use parking_lot::Mutex;
 use regex::Regex;
 use serde::{Deserialize, Serialize};
 
 pub(super) use self::comparison::Sample;
-use crate::{
-    api::{MAX_STATS_DAYS, RunCost, TimeMs},
-    config::private_files::{FileError, HOOKS_DIR},
-    stats::{agents::AgentKey, days::first_ms, line_log::LineLog},
-};
+use crate::{agents::AgentKey, days::first_ms, line_log::LineLog};
 
 const FILE: &str = "control.jsonl";
 const MAX_ROWS: usize = 20_000;
@@ -33,7 +31,7 @@ const MILLION: f64 = 1e6;
 /// A conversation's group and its counts. Both groups are counted in the same way.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct ConversationCounts {
+pub struct ConversationCounts {
     /// A hash of the agent and session.
     conversation: String,
     /// The chance that it had of being in the control group.
@@ -50,7 +48,7 @@ pub(crate) struct ConversationCounts {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Row {
+pub struct Row {
     pub bank: String,
     pub began_ms: u64,
     pub ended: bool,
@@ -88,7 +86,7 @@ impl ConversationCounts {
     }
 }
 
-pub(crate) struct ControlGroup {
+pub struct ControlGroup {
     share_ppm: u32,
     /// Never held across a write, so that a new conversation does not wait for the disk. Taken after `log`.
     rows: Mutex<Rows>,
@@ -101,7 +99,7 @@ type Rows = BTreeMap<(String, String), Row>;
 
 impl ControlGroup {
     /// Skips damaged lines. An unreadable file is replaced at the next write.
-    pub fn open(home: &Path, share: f64) -> Self {
+    pub(crate) fn open(home: &Path, share: f64) -> Self {
         let (log, rows) = LineLog::open::<Row>(home.join(HOOKS_DIR).join(FILE));
         let rows = rows.into_iter().map(|row| (row.key(), row)).collect();
         Self { share_ppm: (share * MILLION).round() as u32, rows: Mutex::new(rows), log: Mutex::new(log) }
@@ -204,8 +202,9 @@ impl Row {
 mod tests {
     use std::fs;
 
+    use folklore_config::private_files as files;
+
     use super::*;
-    use crate::config::private_files as files;
 
     fn row(group: &ControlGroup, session: usize, bank: &str) -> Row {
         let counts = group.assign("node", "agent", &session.to_string()).unwrap();

@@ -5,10 +5,9 @@ use std::{
     sync::atomic::{AtomicBool, Ordering},
 };
 
+use folklore_api::RepeatedError;
 use folklore_protocol::{BankId, LessonId};
 use parking_lot::Mutex;
-
-use crate::api::RepeatedError;
 
 const MAX_CACHED_FIXES: usize = 1024;
 
@@ -17,7 +16,7 @@ type FixKey = (Option<BankId>, String, Option<String>);
 
 /// The lesson that recall finds for each error. Valid until any bank changes.
 #[derive(Default)]
-pub(crate) struct FixCache {
+pub struct FixCache {
     /// Separate from the lock, so that writers never wait for a search.
     stale: AtomicBool,
     found: Mutex<HashMap<FixKey, Option<LessonId>>>,

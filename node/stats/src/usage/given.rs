@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use folklore_api::short_id;
 use serde::{Deserialize, Serialize};
-
-use crate::api::short_id;
 
 const MAX_LESSONS: usize = 4_096;
 

@@ -2,25 +2,24 @@
 
 use std::{collections::BTreeMap, ops::RangeInclusive};
 
+use folklore_api::{DailyUsage, MAX_STATS_DAYS, TimeMs, UsageCounts};
+use folklore_formats::usage::UsageByModel;
 use folklore_protocol::BankId;
 use serde::{Deserialize, Serialize};
 
 use super::{arrivals::Arrivals, given::GivenCounts};
 use crate::{
-    api::{DailyUsage, MAX_STATS_DAYS, TimeMs, UsageByModel, UsageCounts},
-    stats::{
-        agents::{AgentKey, AgentLedger, WriterRow, with_total},
-        days::{DAY_MS, Day, day_of, period},
-        errors::{ErrorOccurrences, FailureContext, Occurrence},
-        run_ledger::encoding,
-    },
+    agents::{AgentKey, AgentLedger, WriterRow, with_total},
+    days::{DAY_MS, Day, day_of, period},
+    errors::{ErrorOccurrences, FailureContext, Occurrence},
+    run_ledger::encoding,
 };
 
 /// Pairs of a day and a bank: the whole period for 30 banks that are used every day.
 const MAX_ROWS: usize = 2_700;
 
 #[derive(Clone, Default, Serialize, Deserialize)]
-pub(in crate::stats) struct Ledger {
+pub(crate) struct Ledger {
     /// By day and bank id.
     pub days: BTreeMap<Day, BTreeMap<String, UsageCounts>>,
     pub errors: ErrorOccurrences,

@@ -5,13 +5,13 @@
 
 mod agent_report;
 mod arrivals;
-mod control;
+pub(crate) mod control;
 mod fix_cache;
 mod given;
-pub(super) mod ledger;
+pub(crate) mod ledger;
 mod report;
 mod spending;
-mod writer_calls;
+pub(crate) mod writer_calls;
 
 use std::{
     borrow::Borrow,
@@ -24,18 +24,20 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_api::{
+    ApiError, ApiResult, LessonView, MAX_TOP_ERRORS, RunCost, RunPrice, ScannedError, TimeMs, UsageCounts,
+};
+use folklore_config::{Home, HomeError, Prices};
 use folklore_fixes::{Analysis, ErrorSignature};
 use folklore_formats::{EXPORTED, IMPORTED, session_id};
+use folklore_pacing::{Pacer, activity};
+use folklore_privacy::{PromptAndTools, redacted};
 use folklore_protocol::{Admission, BankId, Claim, Lesson, LessonId, Record, RecordId, Verdict};
 use folklore_store::{example, replica::Commit, run::Run};
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
-pub(crate) use self::{
-    agent_report::AgentReport,
-    control::{ControlGroup, ConversationCounts, Row},
-    writer_calls::{Billed, WriterCall},
-};
+pub(crate) use self::{agent_report::AgentReport, control::ControlGroup};
 use self::{fix_cache::FixCache, ledger::Ledger};
 use super::{
     agents::NameOf,
@@ -47,18 +49,9 @@ use super::{
     token_counters::TokenCounters,
     turn_files::TurnFiles,
 };
-use crate::{
-    activity::{self, Pacer},
-    api::{ApiError, ApiResult, LessonView, MAX_TOP_ERRORS, RunCost, RunPrice, ScannedError, TimeMs, UsageCounts},
-    config::{
-        home::{Home, HomeError},
-        settings::Prices,
-    },
-    privacy::sanitize::{PromptAndTools, redacted},
-    stats::errors::example::{sanitized_example, with_command},
-};
+use crate::errors::example::{sanitized_example, with_command};
 
-pub(crate) const FILE: &str = "stats.json";
+pub const FILE: &str = "stats.json";
 /// A crash loses the counts of at most this period, but none of the writer's.
 const SAVE_INTERVAL: Duration = Duration::from_secs(5);
 const RETRY_INTERVAL: Duration = Duration::from_secs(60);
@@ -72,10 +65,10 @@ const BYTES_PER_TOKEN: usize = 4;
 /// Only the end of a longer output is searched for an error.
 const MAX_SCANNED_BYTES: usize = 64 * 1024;
 /// The bank of the model calls outside the job queue, such as those that screen lessons.
-pub(crate) const NO_BANK: BankId = BankId([0; 32]);
+pub const NO_BANK: BankId = BankId([0; 32]);
 
 #[derive(Default)]
-pub(crate) struct Usage {
+pub struct Usage {
     ledger: Mutex<Ledger>,
     /// When each lesson was last given, for as long as a repetition of it is an echo.
     recently_given: Mutex<BTreeMap<String, Instant>>,
@@ -87,7 +80,7 @@ pub(crate) struct Usage {
     pub turns: TurnFiles,
     added_tokens_since_start: AtomicU64,
     /// The writer's tokens since the start.
-    pub writer_spent: TokenCounters,
+    pub(crate) writer_spent: TokenCounters,
     pub routine_calls: RoutineCalls,
     /// Set by [`Self::load`], like `home`.
     control: OnceLock<ControlGroup>,
@@ -122,7 +115,7 @@ impl Usage {
         self.name_of.get_or_init(|| name_of);
     }
 
-    pub fn prices(&self) -> Prices {
+    pub(crate) fn prices(&self) -> Prices {
         self.home.get().map(|home| home.config().prices.clone()).unwrap_or_default()
     }
 
@@ -239,7 +232,7 @@ impl Usage {
         self.add(bank, UsageCounts { added_tokens, ..UsageCounts::default() });
     }
 
-    pub fn added_tokens_since_start(&self) -> u64 {
+    pub(crate) fn added_tokens_since_start(&self) -> u64 {
         self.added_tokens_since_start.load(Ordering::Relaxed)
     }
 

@@ -1,14 +1,14 @@
 //! Reads the counters for `stats` and `cure`.
 
+use folklore_api::{
+    ApiError, ApiResult, DEFAULT_STATS_DAYS, MAX_STATS_DAYS, MAX_TOP_ERRORS, Stats, TimeMs, UsageCounts,
+};
 use folklore_protocol::BankId;
 
 use super::{AgentReport, Usage};
 use crate::{
-    api::{ApiError, ApiResult, DEFAULT_STATS_DAYS, MAX_STATS_DAYS, MAX_TOP_ERRORS, Stats, TimeMs, UsageCounts},
-    stats::{
-        days::period,
-        errors::{CountedError, ErrorSource, Scope},
-    },
+    days::period,
+    errors::{CountedError, ErrorSource, Scope},
 };
 
 impl Usage {

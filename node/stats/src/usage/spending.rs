@@ -6,11 +6,11 @@ use std::{
     collections::{BTreeMap, BTreeSet},
 };
 
-use crate::{
-    api::{ControlComparison, Difference, ModelRole, ModelSpending, Money, Saving, TokenUsage, UsageByModel},
-    config::settings::{Prices, priced_name},
-    stats::billing::{BilledModel, by_kind, by_model},
-};
+use folklore_api::{ControlComparison, Difference, ModelRole, ModelSpending, Money, Saving};
+use folklore_config::{Prices, priced_name};
+use folklore_formats::usage::{TokenUsage, UsageByModel};
+
+use crate::billing::{BilledModel, by_kind, by_model};
 
 /// The models in one role, those with the most tokens first.
 pub(super) fn models(

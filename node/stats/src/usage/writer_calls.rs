@@ -2,16 +2,15 @@
 
 use std::sync::Arc;
 
+use folklore_api::TimeMs;
+use folklore_formats::usage::UsageByModel;
 use folklore_protocol::BankId;
 
 use super::{Usage, ledger::OpenCall};
-use crate::{
-    api::{TimeMs, UsageByModel},
-    stats::{agents::AgentKey, days::day_of},
-};
+use crate::{agents::AgentKey, days::day_of};
 
 /// A call that has been sent. It counts as cut off if it is dropped without [`Self::end`].
-pub(crate) struct WriterCall {
+pub struct WriterCall {
     usage: Arc<Usage>,
     id: u64,
     bank: BankId,
@@ -20,7 +19,7 @@ pub(crate) struct WriterCall {
 }
 
 /// What a call has cost.
-pub(crate) enum Billed {
+pub enum Billed {
     /// The provider has refused it, or was not reached.
     Nothing,
     Served(UsageByModel),

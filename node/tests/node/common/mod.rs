@@ -6,14 +6,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use folklore_node::{
-    api::{ApiResult, UpReady},
-    config::{
-        home::{DaemonNotice, Home},
-        settings::UpOptions,
-    },
-    daemon,
-};
+use folklore_api::{ApiResult, UpReady};
+use folklore_config::{DaemonNotice, Home, UpOptions};
+use folklore_daemon as daemon;
 use serde_json::Value;
 use tokio::{sync::oneshot, task::JoinHandle};
 use tokio_util::sync::CancellationToken;

@@ -10,7 +10,7 @@ mod context;
 mod embeddings;
 
 use axum::{body::Body, http::Response};
-use folklore_node::config::{home::Home, settings::UpOptions};
+use folklore_config::{Home, UpOptions};
 use serde_json::{Value, json};
 
 use crate::{

@@ -3,14 +3,14 @@
 use super::Agent;
 
 /// The tool with which Gemini CLI starts a subagent.
-pub(crate) const GEMINI_SUBAGENT_TOOL: &str = "invoke_agent";
+pub const GEMINI_SUBAGENT_TOOL: &str = "invoke_agent";
 
 impl Agent {
     /// The MCP tools that an agent may call without a prompt.
-    pub(crate) const APPROVED_TOOLS: [&str; 3] = ["recall", "teach", "feedback"];
+    pub const APPROVED_TOOLS: [&str; 3] = ["recall", "teach", "feedback"];
 
     /// The events to register the hook for. OpenCode's are sent by Folklore's plugin.
-    pub(crate) fn events(self) -> &'static [&'static str] {
+    pub fn events(self) -> &'static [&'static str] {
         match self {
             Self::ClaudeCode => &[
                 "SessionStart",
@@ -42,7 +42,7 @@ impl Agent {
     }
 
     /// The only tool for which `event` is needed, if it is not needed for all.
-    pub(crate) fn matcher(self, event: &str) -> Option<&'static str> {
+    pub fn matcher(self, event: &str) -> Option<&'static str> {
         (self == Self::Gemini && event == "BeforeTool").then_some(GEMINI_SUBAGENT_TOOL)
     }
 }

@@ -2,21 +2,19 @@
 
 mod cursor_workspace;
 pub(crate) mod hook_events;
-mod transcripts;
+pub(crate) mod transcripts;
 
 use std::path::PathBuf;
 
 use folklore_os::dirs;
 
-pub(crate) use self::transcripts::{Survey, find_transcripts, fingerprint};
-
 /// The folder that an agent was started in. Its opt-out still holds after a `cd`.
-pub(crate) const PROJECT_VARIABLES: [&str; 4] =
+pub const PROJECT_VARIABLES: [&str; 4] =
     ["CLAUDE_PROJECT_DIR", "GEMINI_PROJECT_DIR", "CURSOR_PROJECT_DIR", "COPILOT_PROJECT_DIR"];
 
 /// A coding agent that can call hooks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub(crate) enum Agent {
+pub enum Agent {
     ClaudeCode,
     Codex,
     Gemini,
@@ -28,7 +26,7 @@ pub(crate) enum Agent {
 
 impl Agent {
     /// The name on the command line.
-    pub(crate) fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             Self::ClaudeCode => "claude-code",
             Self::Codex => "codex",
@@ -41,7 +39,7 @@ impl Agent {
 }
 
 /// The folder with a client's transcripts, if `import` reads their format.
-pub(crate) fn transcripts_dir(agent: Agent) -> Option<PathBuf> {
+pub fn transcripts_dir(agent: Agent) -> Option<PathBuf> {
     match agent {
         Agent::ClaudeCode => Some(user_dir(agent)?.join("projects")),
         Agent::Codex => Some(user_dir(agent)?.join("sessions")),
@@ -53,12 +51,12 @@ pub(crate) fn transcripts_dir(agent: Agent) -> Option<PathBuf> {
 }
 
 /// The absolute path in an environment variable.
-pub(crate) fn path_variable(name: &str) -> Option<PathBuf> {
+pub fn path_variable(name: &str) -> Option<PathBuf> {
     std::path::absolute(std::env::var_os(name)?).ok()
 }
 
 /// The folder with a client's settings for all projects.
-pub(crate) fn user_dir(agent: Agent) -> Option<PathBuf> {
+pub fn user_dir(agent: Agent) -> Option<PathBuf> {
     let overridden = match agent {
         Agent::ClaudeCode => path_variable("CLAUDE_CONFIG_DIR"),
         Agent::Codex => path_variable("CODEX_HOME"),
@@ -71,7 +69,7 @@ pub(crate) fn user_dir(agent: Agent) -> Option<PathBuf> {
 }
 
 /// The client's folder in the user's home, unless a variable moves it.
-pub(crate) fn user_folder(agent: Agent) -> &'static str {
+pub fn user_folder(agent: Agent) -> &'static str {
     match agent {
         Agent::ClaudeCode => ".claude",
         Agent::Codex => ".codex",

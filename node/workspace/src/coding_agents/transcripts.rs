@@ -16,7 +16,7 @@ use serde_json::value::RawValue;
 use walkdir::WalkDir;
 
 use super::{Agent, cursor_workspace};
-use crate::workspace::project::Project;
+use crate::project::Project;
 
 /// A longer line is not searched for a working directory.
 const MAX_LINE_BYTES: u64 = 16 * 1024 * 1024;
@@ -26,7 +26,7 @@ const MIN_UNIQUE_ID_BYTES: usize = 20;
 const MAX_FILE_NAMES: usize = 64;
 
 /// A client's transcripts below `dir`, in a stable order.
-pub(crate) fn find_transcripts(agent: Agent, dir: &Path) -> Vec<PathBuf> {
+pub fn find_transcripts(agent: Agent, dir: &Path) -> Vec<PathBuf> {
     let files = WalkDir::new(dir).sort_by_file_name().into_iter().flatten().filter(|entry| entry.file_type().is_file());
     let is_transcript = |path: &PathBuf| match (agent, path.extension().and_then(|end| end.to_str())) {
         (Agent::Gemini, Some("json" | "jsonl")) => {
@@ -44,21 +44,21 @@ pub(crate) fn find_transcripts(agent: Agent, dir: &Path) -> Vec<PathBuf> {
 
 /// What one quick pass over a transcript shows.
 #[derive(Default)]
-pub(crate) struct Survey {
+pub struct Survey {
     /// The folder in which the session started, if it names one.
-    pub(crate) folder: Option<PathBuf>,
+    pub folder: Option<PathBuf>,
     /// Whether the session entered a project that has opted out.
-    pub(crate) opted_out: bool,
+    pub opted_out: bool,
     /// Whether no message was seen. Clients leave such files behind when a session ends before its first one.
-    pub(crate) only_metadata: bool,
+    pub only_metadata: bool,
     /// By session id, a hash of each tool call that a copy or a resumed session keeps.
-    pub(crate) calls: BTreeMap<String, Vec<u64>>,
+    pub calls: BTreeMap<String, Vec<u64>>,
     /// Hashes of the first files that calls name, each with its parent folder's name.
-    pub(crate) file_names: BTreeSet<u64>,
+    pub file_names: BTreeSet<u64>,
     /// The session of the lines that follow.
     session: String,
     /// The session's working directories.
-    pub(crate) entered: BTreeSet<PathBuf>,
+    pub entered: BTreeSet<PathBuf>,
 }
 
 /// Claude Code writes `cwd` on each message, Codex in the payload that opens a session or a turn, and Copilot CLI in
@@ -89,14 +89,14 @@ fn text(value: Option<&RawValue>) -> &str {
 }
 
 /// A hash for use within this process.
-pub(crate) fn fingerprint(value: impl Hash) -> u64 {
+pub fn fingerprint(value: impl Hash) -> u64 {
     let mut hasher = DefaultHasher::new();
     value.hash(&mut hasher);
     hasher.finish()
 }
 
 impl Survey {
-    pub(crate) fn of(file: &Path) -> io::Result<Self> {
+    pub fn of(file: &Path) -> io::Result<Self> {
         let (mut survey, mut bytes) = (Self { only_metadata: true, ..Self::default() }, Vec::new());
         let mut reader = open(file)?;
         while reader.by_ref().take(MAX_LINE_BYTES).read_until(b'\n', &mut bytes)? > 0 {

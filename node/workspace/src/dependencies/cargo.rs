@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use folklore_scope::Ecosystem;
 use serde_json::Value;
 
 use super::{
@@ -10,7 +11,6 @@ use super::{
     manifest::{Manifest, Requirement},
     reader::{Installed, Reader},
 };
-use crate::packages::Ecosystem;
 
 const MANIFEST: &str = "Cargo.toml";
 const LOCK: &str = "Cargo.lock";

@@ -7,14 +7,12 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_scope::{expand_braces, matches_name};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use yaml_rust2::{Event, parser::Parser};
 
-use crate::workspace::{
-    project::source_entries,
-    wildcards::{expand_braces, matches_name},
-};
+use crate::project::source_entries;
 
 const MAX_FILE_BYTES: u64 = 64 * 1024 * 1024;
 const MAX_YAML_DEPTH: usize = 32;

@@ -5,6 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_scope::Ecosystem;
 use serde_json::Value;
 
 use super::{
@@ -12,7 +13,7 @@ use super::{
     files::{self, entries, members},
     pypi,
 };
-use crate::{packages::Ecosystem, workspace::used_code::is_among};
+use crate::used_code::is_among;
 
 /// Folders that wheels include by mistake, and that projects have themselves.
 const STRAY_MODULES: &str = "test tests docs examples scripts benchmarks src";

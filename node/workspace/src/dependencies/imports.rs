@@ -2,7 +2,9 @@
 
 use std::path::Path;
 
-use crate::{packages::Ecosystem, workspace::used_code::is_among};
+use folklore_scope::Ecosystem;
+
+use crate::used_code::is_among;
 
 /// The characters that are read before a name. A whole file may be one line.
 const CONTEXT_CHARS: usize = 256;

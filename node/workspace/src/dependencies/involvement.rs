@@ -7,15 +7,14 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_scope::{Ecosystem, PackageVersions};
+
 use super::{
     Dependencies, import_names,
     imports::{ecosystem_of, imports},
     reader,
 };
-use crate::{
-    packages::{Ecosystem, PackageVersions},
-    workspace::used_code::{UsedCode, is_among, is_prose},
-};
+use crate::used_code::{UsedCode, is_among, is_prose};
 
 /// The files that are read for one step, and the start of each.
 const MAX_FILES: usize = 32;
@@ -123,7 +122,7 @@ impl Dependencies {
 }
 
 /// What look like the paths of source files.
-pub(crate) fn source_paths(text: &str) -> impl DoubleEndedIterator<Item = &Path> {
+pub fn source_paths(text: &str) -> impl DoubleEndedIterator<Item = &Path> {
     // Python quotes its paths, which may then have spaces.
     let quoted = text.lines().filter_map(|line| line.split('"').nth(1));
     let words = text.split(|c: char| c.is_whitespace() || "\"'`(),:".contains(c));

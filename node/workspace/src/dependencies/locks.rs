@@ -2,8 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
+use folklore_scope::Ecosystem;
+
 use super::manifest::Requirement;
-use crate::packages::Ecosystem;
 
 #[derive(Default)]
 pub(super) struct Locked {

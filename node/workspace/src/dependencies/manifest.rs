@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, sync::Arc};
 
-use crate::packages::{Ecosystem, VersionRange};
+use folklore_scope::{Ecosystem, VersionRange};
 
 #[derive(Clone)]
 pub(super) struct Requirement {

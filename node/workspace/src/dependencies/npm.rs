@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use folklore_scope::{Ecosystem, VersionRange};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -12,7 +13,6 @@ use super::{
     npm_locks::{self, name_and_version, unalias},
     reader::{Found, Installed, Reader},
 };
-use crate::packages::{Ecosystem, VersionRange};
 
 const MANIFEST: &str = "package.json";
 pub(super) const MODULES: &str = "node_modules";

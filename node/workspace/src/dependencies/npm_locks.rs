@@ -5,13 +5,13 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_scope::Ecosystem;
 use serde::Deserialize;
 
 use super::{
     files,
     locks::{Dependent, Locked, Resolution},
 };
-use crate::packages::Ecosystem;
 
 type LockReader = fn(&Path) -> Option<Locked>;
 const LOCKS: [(&str, LockReader); 5] = [

@@ -9,6 +9,8 @@ mod setuptools;
 
 use std::path::{Path, PathBuf};
 
+use folklore_scope::VersionRange;
+
 use self::installation::{Distribution, Sites};
 use super::{
     files::entries,
@@ -17,7 +19,6 @@ use super::{
     python_locks,
     reader::{Found, Installed, Reader},
 };
-use crate::packages::VersionRange;
 
 pub(super) struct Pypi;
 

@@ -2,13 +2,13 @@
 
 use std::path::{Path, PathBuf};
 
+use folklore_scope::Ecosystem;
 use serde_json::Value;
 
 use super::{
     files::{self, entries, members},
     locks::Locked,
 };
-use crate::packages::Ecosystem;
 
 const PIPENV_LOCK: &str = "Pipfile.lock";
 const LOCKS: [&str; 5] = ["uv.lock", "poetry.lock", "pdm.lock", "pylock.toml", PIPENV_LOCK];

@@ -2,11 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
+use folklore_scope::VersionRange;
+
 use super::{
     locks::Locked,
     manifest::{Manifest, Requirement},
 };
-use crate::packages::VersionRange;
 
 /// Each method reads one folder, and none above it.
 pub(super) trait Reader: Sync {

@@ -6,13 +6,14 @@ use std::{
     sync::Arc,
 };
 
+use folklore_scope::{Ecosystem, VersionRange};
+
 use super::{
     locks::Locked,
     manifest::{self, Ancestry, Manifest, Requirement},
     reader::{Found, Reader},
     step::Step,
 };
-use crate::packages::{Ecosystem, VersionRange};
 
 pub(super) enum Candidate {
     Installed(Found),

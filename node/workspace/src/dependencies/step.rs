@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use crate::workspace::used_code::is_among;
+use crate::used_code::is_among;
 
 /// The distinct paths of an output that are looked up.
 const MAX_PATHS: usize = 64;

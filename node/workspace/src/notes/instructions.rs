@@ -4,7 +4,7 @@ use std::{fs::File, io::Read, path::Path};
 
 use folklore_os::dirs::canonicalize;
 
-use crate::workspace::project::Project;
+use crate::project::Project;
 
 /// In the project's root. Personal files, such as `CLAUDE.local.md`, are left out.
 const FILES: [&str; 6] =
@@ -13,7 +13,7 @@ const FILES: [&str; 6] =
 const MAX_BYTES: usize = 8 * 1024;
 
 /// The start of each file, in whole lines. Empty if the project has none.
-pub(crate) fn instructions(project: &Project) -> String {
+pub fn instructions(project: &Project) -> String {
     let Ok(root) = canonicalize(&project.root) else { return String::new() };
     let mut texts: Vec<String> = Vec::new();
     for text in FILES.iter().filter_map(|name| read(&root, name)) {

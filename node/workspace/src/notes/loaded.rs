@@ -9,13 +9,13 @@ use std::{
 use folklore_os::dirs::{self, canonicalize};
 
 use super::{file_tag, nested_tag, slug};
-use crate::workspace::{
+use crate::{
     coding_agents::{Agent, user_dir},
     project::{Project, main_tree},
 };
 
 /// Tags that a hook reports. The lessons of further files are injected.
-pub(crate) const MAX_LOADED: usize = 1_024;
+pub const MAX_LOADED: usize = 1_024;
 /// Bytes of an instruction file that are searched for imports.
 const MAX_SEARCHED_BYTES: u64 = 256 * 1024;
 /// How far imports, and subfolders of rules, are followed.
@@ -80,7 +80,7 @@ fn sources(agent: Agent) -> Sources {
 }
 
 /// The tags of the notes that `agent` loads when it works in `folder` of `project`.
-pub(crate) fn loaded_by(agent: Agent, project: &Project, folder: Option<&PathBuf>) -> Vec<String> {
+pub fn loaded_by(agent: Agent, project: &Project, folder: Option<&PathBuf>) -> Vec<String> {
     let (sources, root) = (sources(agent), project.root.as_path());
     let mut found = Found { tags: Vec::new(), imports: sources.imports };
     let folder = folder.and_then(|folder| canonicalize(folder).ok()).filter(|folder| folder.starts_with(root));

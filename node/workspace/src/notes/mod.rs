@@ -1,25 +1,20 @@
 //! Where a note file belongs, and which notes a client loads by itself. The two meet in a lesson's tags.
 
-mod instructions;
-mod loaded;
+pub(crate) mod instructions;
+pub(crate) mod loaded;
 pub(crate) mod origin;
 
 use std::path::Path;
 
-pub(crate) use self::{
-    instructions::instructions,
-    loaded::{MAX_LOADED, loaded_by},
-    origin::project_of,
-};
 use folklore_formats::markdown;
 
 // These are stored in signed lessons, so their spelling is fixed.
 /// Followed by a hash of the file's path, which is relative for a file in its project.
 const FILE_PREFIX: &str = "note:";
 /// Followed by the file's name, after `*/` for the instructions of a project's subfolder.
-pub(crate) const NAME_PREFIX: &str = "from:";
+pub const NAME_PREFIX: &str = "from:";
 /// Marks a note that holds for every task in its project.
-pub(crate) const STANDING: &str = "standing";
+pub const STANDING: &str = "standing";
 
 /// The tag of the file at the canonical path `real`, which may be in the checkout at `root`.
 fn file_tag(real: &Path, root: Option<&Path>) -> String {
@@ -33,7 +28,7 @@ fn nested_tag(name: &str) -> String {
 }
 
 /// Whether a file is read as a note, given the format that the user insists on.
-pub(crate) fn is_note_file(path: &Path, format: Option<&str>) -> bool {
+pub fn is_note_file(path: &Path, format: Option<&str>) -> bool {
     match format {
         Some(markdown::sites::NAME) => true,
         Some(name) => name == markdown::NAME && path.extension().is_none_or(|extension| extension != "zip"),
@@ -42,7 +37,7 @@ pub(crate) fn is_note_file(path: &Path, format: Option<&str>) -> bool {
 }
 
 /// Whether a lesson with these tags comes from a note.
-pub(crate) fn is_note(tags: &[String]) -> bool {
+pub fn is_note(tags: &[String]) -> bool {
     tags.iter().any(|tag| tag.starts_with(FILE_PREFIX))
 }
 

@@ -6,6 +6,7 @@ use std::{
 };
 
 use clap::ValueEnum;
+use folklore_api::NoteOrigin;
 use folklore_formats::{
     file_name,
     markdown::{CLIENT_DIRS, INSTRUCTION_FILES},
@@ -14,15 +15,12 @@ use folklore_os::dirs::{self, canonicalize};
 
 use super::{FILE_PREFIX, NAME_PREFIX, file_tag, hashed, nested_tag, slug};
 use crate::{
-    api::NoteOrigin,
-    workspace::{
-        coding_agents::{Agent, user_dir},
-        project::Project,
-    },
+    coding_agents::{Agent, user_dir},
+    project::Project,
 };
 
 /// Where the note file at `path` is, and whose notes it has.
-pub(crate) fn note_origin(path: &Path) -> NoteOrigin {
+pub fn note_origin(path: &Path) -> NoteOrigin {
     let (name, given_dir) = (file_name(path), path.parent().unwrap_or(path));
     let real = canonicalize(path).unwrap_or_else(|_| path.to_owned());
     let dir = canonicalize(given_dir).unwrap_or_else(|_| given_dir.to_owned());
@@ -75,14 +73,14 @@ fn in_project(origin: NoteOrigin, project: &Project) -> NoteOrigin {
 }
 
 /// Identifies the file without its project's tag, which a public bank does not get.
-pub(crate) fn hide_project(origin: &mut NoteOrigin) {
+pub fn hide_project(origin: &mut NoteOrigin) {
     if origin.file.len() > 1 {
         origin.file = vec![hashed(FILE_PREFIX, &origin.file.join(" "))];
     }
 }
 
 /// The project in `folder`, if this machine has that folder.
-pub(crate) fn project_of(folder: &Path) -> Option<Project> {
+pub fn project_of(folder: &Path) -> Option<Project> {
     (folder.is_absolute() && folder.is_dir()).then(|| Project::of(folder))
 }
 

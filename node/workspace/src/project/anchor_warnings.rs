@@ -5,24 +5,23 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use folklore_api::{ApiError, ApiResult, ContextResponse, add_remark, short_id};
+use folklore_pacing::timing;
+
 use super::{Checkout, Lack, Project, anchors, lack_notice};
-use crate::{
-    api::{ApiError, ApiResult, ContextResponse, short_id, text::add_remark},
-    timing,
-};
 
 /// How long an MCP tool may search the checkout.
 const TOOL_SEARCH_LIMIT: Duration = Duration::from_secs(1);
 
 /// How an agent corrects a lesson.
 #[derive(Clone, Copy)]
-pub(crate) enum CorrectWith {
+pub enum CorrectWith {
     Command,
     McpTool,
 }
 
 /// Adds a warning to each lesson in `text` of whose anchors `checkout` lacks one. `listed` has them by lesson id.
-pub(crate) fn warn_of_lost_anchors(
+pub fn warn_of_lost_anchors(
     text: &mut String,
     listed: &BTreeMap<String, Vec<String>>,
     checkout: &Checkout,
@@ -43,7 +42,7 @@ pub(crate) fn warn_of_lost_anchors(
 }
 
 /// The response for an MCP tool, with the warnings for `project`'s checkout.
-pub(crate) async fn with_warnings(mut found: ContextResponse, project: &Project) -> ApiResult<ContextResponse> {
+pub async fn with_warnings(mut found: ContextResponse, project: &Project) -> ApiResult<ContextResponse> {
     let checkout = Checkout::new(&project.root, timing::wait(TOOL_SEARCH_LIMIT));
     let search = tokio::task::spawn_blocking(move || {
         warn_of_lost_anchors(&mut found.text, &found.anchors, &checkout, CorrectWith::McpTool);

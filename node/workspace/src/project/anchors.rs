@@ -7,7 +7,7 @@
 //! bytes. An entry is [`MARKER`] and up to eight fingerprints. A reader finds the names in the lesson's text again, and
 //! keeps those with a recorded fingerprint.
 
-mod extract;
+pub(crate) mod extract;
 
 use std::{
     collections::BTreeSet,
@@ -62,7 +62,7 @@ impl Kind {
 
 /// A name that a checkout may have. It is one line, and as a path it stays below the folder that it is joined to.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Anchor {
+pub struct Anchor {
     pub(super) kind: Kind,
     pub(super) name: String,
 }
@@ -84,7 +84,7 @@ impl Anchor {
     }
 
     /// The anchor for the fixed start of a lesson's path pattern.
-    pub(crate) fn scope(start: &str) -> Option<Self> {
+    pub fn scope(start: &str) -> Option<Self> {
         Self::new(Kind::Scope, start)
     }
 
@@ -120,19 +120,19 @@ pub(super) fn is_plain(name: &str) -> bool {
 }
 
 /// Anchors as the HTTP API spells them, such as `path:scripts/seed.sh`.
-pub(crate) fn encode(anchors: &[Anchor]) -> Vec<String> {
+pub fn encode(anchors: &[Anchor]) -> Vec<String> {
     anchors.iter().map(Anchor::encoded).collect()
 }
 
 /// The inverse of [`encode`]. Skips invalid names and unknown kinds.
-pub(crate) fn decode(texts: &[String]) -> Vec<Anchor> {
+pub fn decode(texts: &[String]) -> Vec<Anchor> {
     let decode_one =
         |text: &String| Kind::ALL.into_iter().find_map(|kind| Anchor::new(kind, text.strip_prefix(kind.prefix())?));
     texts.iter().filter_map(decode_one).collect()
 }
 
 /// Records in `evidence` that the checkout of the project with the tag `project` has these anchors of `lesson`.
-pub(crate) fn record(lesson: &LessonDraft, project: &str, anchors: &[Anchor], evidence: &mut Evidence) {
+pub fn record(lesson: &LessonDraft, project: &str, anchors: &[Anchor], evidence: &mut Evidence) {
     let key = key(lesson, project);
     let fingerprints: Vec<_> = anchors.iter().take(MAX_ANCHORS).map(|anchor| fingerprint(&key, anchor)).collect();
     let room = MAX_INJECTED.saturating_sub(evidence.injected.len());
@@ -147,7 +147,7 @@ pub(crate) fn record(lesson: &LessonDraft, project: &str, anchors: &[Anchor], ev
 }
 
 /// The anchors that any author of `lesson` recorded in a checkout of the project with the tags `projects`.
-pub(crate) fn recorded(lesson: &LessonDraft, evidence: &[Evidence], projects: &[String]) -> Vec<Anchor> {
+pub fn recorded(lesson: &LessonDraft, evidence: &[Evidence], projects: &[String]) -> Vec<Anchor> {
     let entries = evidence.iter().flat_map(|it| &it.injected).filter_map(|entry| entry.0.strip_prefix(MARKER));
     let fingerprints: BTreeSet<&[u8]> = entries.flat_map(|entry| entry.chunks(FINGERPRINT_BYTES)).collect();
     if fingerprints.is_empty() {

@@ -1,11 +1,11 @@
-//! Looks for [anchors](super::anchors) in a working tree, within a time limit.
+//! Looks for [anchors](crate::project::anchors) in a working tree, within a time limit.
 //!
 //! An anchor is present, absent or in doubt. An author records only what is present, and a reader is warned only of what
 //! is absent, with the cause that git's history shows. Only files that git lists are read, and git never takes a name for
 //! an option.
 
 mod causes;
-mod lack;
+pub(crate) mod lack;
 mod scripts;
 #[cfg(test)]
 mod tests;
@@ -58,7 +58,7 @@ enum Presence {
 }
 
 /// A git working tree. Its methods block.
-pub(crate) struct Checkout {
+pub struct Checkout {
     root: PathBuf,
     deadline: Instant,
     /// The renamed folders, if the caller knows them.

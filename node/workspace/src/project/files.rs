@@ -15,7 +15,7 @@ const SKIPPED: [&str; 5] = ["node_modules", "target", "vendor", "dist", "build"]
 
 impl super::Project {
     /// Adds the `needs` that the project lacks to `missing`, and returns whether there was a new one.
-    pub(crate) fn find_missing(&self, needs: &[String], missing: &mut Vec<String>) -> bool {
+    pub fn find_missing(&self, needs: &[String], missing: &mut Vec<String>) -> bool {
         let known = missing.len();
         for need in needs {
             missing.extend((!missing.contains(need) && self.lacks(need)).then(|| need.clone()));
@@ -24,7 +24,7 @@ impl super::Project {
     }
 
     /// Whether `need`, a relative path or `script:NAME`, exists in none of the project's folders. False if in doubt.
-    pub(crate) fn lacks(&self, need: &str) -> bool {
+    pub fn lacks(&self, need: &str) -> bool {
         // The name comes from a lesson, so it must not probe the rest of the disk.
         if !Path::new(need).components().all(|part| matches!(part, Component::Normal(_))) {
             return false;

@@ -19,20 +19,20 @@ use std::{
 };
 
 use folklore_os::{Replacement, private};
+use folklore_store::integrity;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{Moves, OPT_OUT_FILE, Project, common_git_dir, distinct, folder_name, main_tree, tag, tags};
-use crate::integrity;
 
 const DIR: &str = "projects";
 /// The entries of a folder among which checkouts are looked for.
 const MAX_ENTRIES_BELOW: usize = 256;
 /// The other names that are kept for one project, the latest first.
-pub(crate) const MAX_OTHER_NAMES: usize = 16;
+pub const MAX_OTHER_NAMES: usize = 16;
 const MAX_FOLDERS: usize = 8;
 
 #[derive(Clone)]
-pub(crate) struct ProjectHistory {
+pub struct ProjectHistory {
     home: PathBuf,
 }
 

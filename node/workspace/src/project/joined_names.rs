@@ -7,11 +7,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_api::{ApiError, ApiResult};
 use folklore_os::Replacement;
 use serde::{Deserialize, Serialize};
 
 use super::{Project, TeamFile, common_git_dir};
-use crate::api::{ApiError, ApiResult};
 
 #[derive(Serialize, Deserialize)]
 struct JoinedNames {
@@ -22,7 +22,7 @@ struct JoinedNames {
 
 impl Project {
     /// Makes the checkout keep its present names whenever it has no remote.
-    pub(crate) fn keep_names(&self, bank: &str) -> ApiResult<()> {
+    pub fn keep_names(&self, bank: &str) -> ApiResult<()> {
         let path = file(&self.root);
         let json = serde_json::json!(JoinedNames { bank: bank.to_owned(), names: self.names() }).to_string();
         let written = Replacement::shared(&path).and_then(|file| file.with(json.as_bytes())?.commit());

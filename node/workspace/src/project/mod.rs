@@ -4,18 +4,18 @@
 //! the searches for a lesson's anchors and for renamed folders start it.
 
 pub(crate) mod anchor_warnings;
-pub(crate) mod anchors;
-mod checkout;
+pub mod anchors;
+pub(crate) mod checkout;
 mod files;
-mod history;
+pub(crate) mod history;
 mod joined_names;
 mod moves;
-mod opt_out;
-mod paths;
-pub(crate) mod remote;
+pub(crate) mod opt_out;
+pub(crate) mod paths;
+pub mod remote;
 pub(crate) mod shell;
-mod source;
-mod team_file;
+pub(crate) mod source;
+pub(crate) mod team_file;
 mod visit;
 
 use std::{
@@ -30,33 +30,29 @@ use folklore_protocol::{
     MAX_TAG_BYTES,
     canonical::{Lines, normalise},
 };
+use folklore_scope::environment;
 use folklore_store::{
     memo::Memo,
     redact::{Classes, fires},
 };
 
 pub(crate) use self::{
-    anchors::Anchor,
-    checkout::{Cause, Checkout, Lack, lack_notice},
+    checkout::{Checkout, Lack, lack_notice},
     files::source_entries,
-    history::{MAX_OTHER_NAMES, ProjectHistory},
     moves::Moves,
-    opt_out::touches_excluded_folder,
     paths::{Platform, native},
-    source::{read_git, tracked_lines},
     team_file::TeamFile,
 };
-use crate::environment;
 
 /// A file that turns hooks off for its folder and everything below.
-pub(crate) const OPT_OUT_FILE: &str = ".folklore-ignore";
+pub const OPT_OUT_FILE: &str = ".folklore-ignore";
 /// A clone of a clone on this machine is followed this far.
 const MAX_LOCAL_CLONES: usize = 3;
 /// The aliases that count in a request.
 const MAX_ALIASES: usize = 4;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Project {
+pub struct Project {
     /// `host/path` of the git remote; without one, the name that it joined its team under, or else the folder's name
     /// and a hash of its path.
     pub name: String,
@@ -69,7 +65,7 @@ pub(crate) struct Project {
 
 impl Project {
     /// The project that contains `folder`, which need not exist.
-    pub(crate) fn of(folder: &Path) -> Self {
+    pub fn of(folder: &Path) -> Self {
         let real = canonicalize(folder).unwrap_or_else(|_| folder.to_owned());
         let root = real.ancestors().find(|dir| dir.join(".git").exists()).unwrap_or(&real);
         let mut names = names(root, MAX_LOCAL_CLONES);
@@ -79,7 +75,7 @@ impl Project {
     }
 
     /// The URL of `origin`, or else of the first remote, without credentials.
-    pub(crate) fn remote_url(&self) -> Option<String> {
+    pub fn remote_url(&self) -> Option<String> {
         let config = fs::read(common_git_dir(&self.root).join("config")).ok()?;
         let config = String::from_utf8_lossy(&config);
         let (_, url) =
@@ -88,36 +84,36 @@ impl Project {
     }
 
     /// The tag of this project's lessons.
-    pub(crate) fn tag(&self) -> String {
+    pub fn tag(&self) -> String {
         tag(&self.name)
     }
 
     /// The tags of all its names, the main one first.
-    pub(crate) fn tags(&self) -> Vec<String> {
+    pub fn tags(&self) -> Vec<String> {
         tags(&self.name, &self.aliases)
     }
 
     /// The tags that say that a lesson comes from it: the main one, and for a fork also its own.
-    pub(crate) fn source_tags(&self) -> Vec<String> {
+    pub fn source_tags(&self) -> Vec<String> {
         self.tags().into_iter().take(2).collect()
     }
 
     /// Its name, and then its aliases.
-    pub(crate) fn names(&self) -> Vec<String> {
+    pub fn names(&self) -> Vec<String> {
         [&self.name].into_iter().chain(&self.aliases).cloned().collect()
     }
 }
 
 /// The distinct tags for a project's name and aliases, the main one first. A name may be a remote's URL, and may
 /// name an [environment].
-pub(crate) fn tags(name: &str, aliases: &[String]) -> Vec<String> {
+pub fn tags(name: &str, aliases: &[String]) -> Vec<String> {
     let (name, environment) = environment::split(name);
     let names = [remote::normalise(name), name.to_owned()].into_iter().chain(aliases.iter().take(MAX_ALIASES).cloned());
     distinct(names.map(|name| tag(&environment::join(&name, environment))))
 }
 
 /// If `name` names an environment, the tags of its project in the shared one.
-pub(crate) fn shared_tags(name: &str, aliases: &[String]) -> Vec<String> {
+pub fn shared_tags(name: &str, aliases: &[String]) -> Vec<String> {
     match environment::split(name) {
         (plain, Some(_)) if !plain.is_empty() => tags(plain, aliases),
         _ => Vec::new(),
@@ -125,7 +121,7 @@ pub(crate) fn shared_tags(name: &str, aliases: &[String]) -> Vec<String> {
 }
 
 /// The tag for a project name. A name that would be cut or redacted is hashed, so that projects stay distinct.
-pub(crate) fn tag(name: &str) -> String {
+pub fn tag(name: &str) -> String {
     // Every event asks for its project's tag many times.
     static IS_HARMLESS: LazyLock<Memo<String, bool>> = LazyLock::new(|| Memo::new(256));
     if let (project, Some(environment)) = environment::split(name) {
@@ -142,12 +138,12 @@ pub(crate) fn tag(name: &str) -> String {
 }
 
 /// The name in a project's tag.
-pub(crate) fn name_in(tag: &str) -> &str {
+pub fn name_in(tag: &str) -> &str {
     tag.strip_prefix(PROJECT_PREFIX).unwrap_or(tag)
 }
 
 /// The name of the first project among `tags`. Empty if there is none.
-pub(crate) fn main_name(tags: &[String]) -> String {
+pub fn main_name(tags: &[String]) -> String {
     tags.iter().find_map(|tag| tag.strip_prefix(PROJECT_PREFIX)).unwrap_or_default().to_owned()
 }
 
@@ -158,12 +154,12 @@ fn git_dir(root: &Path) -> PathBuf {
 }
 
 /// The directory that holds the configuration, which linked worktrees share.
-pub(crate) fn common_git_dir(root: &Path) -> PathBuf {
+pub fn common_git_dir(root: &Path) -> PathBuf {
     let dir = git_dir(root);
     fs::read_to_string(dir.join("commondir")).and_then(|common| canonicalize(dir.join(common.trim()))).unwrap_or(dir)
 }
 
-pub(crate) fn main_tree(root: &Path) -> PathBuf {
+pub fn main_tree(root: &Path) -> PathBuf {
     let git_dir = common_git_dir(root);
     git_dir.parent().filter(|_| git_dir.ends_with(".git")).unwrap_or(root).to_owned()
 }

@@ -40,7 +40,7 @@ struct Candidate<'a> {
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Moves {
+pub struct Moves {
     /// The size and the time of the file that changes with `HEAD`, as they were last seen.
     stamp: Option<(u64, SystemTime)>,
     /// The commit up to which the history has been read.
@@ -51,7 +51,7 @@ pub(crate) struct Moves {
 
 impl Moves {
     /// The earlier paths of a file or folder, the latest first.
-    pub fn former_paths(&self, path: &str) -> Vec<String> {
+    pub(crate) fn former_paths(&self, path: &str) -> Vec<String> {
         let mut former: Vec<String> = Vec::new();
         for Move { from, to } in &self.renames {
             former.extend(moved(former.last().map_or(path, String::as_str), to, from));

@@ -26,7 +26,7 @@ const MAX_BASES: usize = 16;
 /// Directory entries that the wildcards of one call may examine.
 const MAX_LISTED: usize = 20_000;
 
-pub(crate) fn touches_excluded_folder(folders: &[PathBuf], arguments: &Value, output: &str) -> bool {
+pub fn touches_excluded_folder(folders: &[PathBuf], arguments: &Value, output: &str) -> bool {
     let Some(cwd) = folders.first().cloned().or_else(|| std::env::current_dir().ok()) else { return false };
     let arguments: Vec<_> = strings(arguments).into_iter().map(|text| Platform::CURRENT.posix(text)).collect();
     let output = Platform::CURRENT.posix(output);

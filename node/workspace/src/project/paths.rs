@@ -6,7 +6,7 @@ use regex::Regex;
 
 /// The system whose paths and shells are meant. It is a value so that tests cover both on any machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Platform {
+pub enum Platform {
     Unix,
     Windows,
 }
@@ -15,7 +15,7 @@ impl Platform {
     pub const CURRENT: Self = if cfg!(windows) { Self::Windows } else { Self::Unix };
 
     /// Rewrites the paths and variables in a command or its output as Git Bash spells them: `/C/a` and `$NAME`.
-    pub fn posix(self, text: &str) -> Cow<'_, str> {
+    pub(crate) fn posix(self, text: &str) -> Cow<'_, str> {
         static DRIVE: LazyLock<Regex> =
             LazyLock::new(|| Regex::new(r"(?://\?/|/|(?-u:\b))([A-Za-z]):/").expect("the pattern is valid"));
         static VARIABLE: LazyLock<Regex> =
@@ -46,7 +46,7 @@ impl Platform {
 }
 
 /// A path that a client or git has spelled, on this system.
-pub(crate) fn native(path: &str) -> PathBuf {
+pub fn native(path: &str) -> PathBuf {
     Platform::CURRENT.portable(path).into()
 }
 

@@ -20,7 +20,7 @@ pub(super) fn values<'a>(config: &'a str, section: &str, key: &str) -> Vec<(&'a 
 }
 
 /// `host/path` without scheme, credentials, port or query. `None` for a path on this machine.
-pub(crate) fn address(url: &str) -> Option<String> {
+pub fn address(url: &str) -> Option<String> {
     let url = url.strip_prefix("file://").unwrap_or(url);
     // A drive letter is no host.
     if cfg!(windows) && native(url).is_absolute() {
@@ -77,14 +77,14 @@ fn user_file(name: &str) -> String {
 }
 
 /// The project name for a name that a caller gave, which may be a remote's URL.
-pub(crate) fn normalise(name: &str) -> String {
+pub fn normalise(name: &str) -> String {
     let is_url = name.contains("://") || name.split_once(':').is_some_and(|(host, _)| host.contains('@'));
     let address = address(name).filter(|_| is_url);
     address.as_ref().and_then(|it| it.split_once('/')).map_or(name.to_owned(), |(host, path)| canonical(host, path))
 }
 
 /// An HTTP URL without its user and password. An SSH URL needs its user, and has no password.
-pub(crate) fn without_credentials(url: &str) -> String {
+pub fn without_credentials(url: &str) -> String {
     let Some((scheme, rest)) = url.split_once("://").filter(|(scheme, _)| scheme.starts_with("http")) else {
         return url.into();
     };
@@ -93,7 +93,7 @@ pub(crate) fn without_credentials(url: &str) -> String {
 }
 
 /// Checks that a URL is fit for other people's machines: it runs no program, and holds no credential or local path.
-pub(crate) fn check_shared(url: &str) -> Result<(), &'static str> {
+pub fn check_shared(url: &str) -> Result<(), &'static str> {
     let is_network = match url.split_once("://") {
         Some((scheme, _)) => ["https", "http", "ssh", "git"].contains(&scheme),
         None => url

@@ -16,10 +16,10 @@ use serde_json::{Map, Value};
 
 use self::syntax::{Command, Part};
 use super::{Platform, native};
-use crate::workspace::tool_call;
+use crate::tool_call;
 
 /// A longer word is not taken for a path.
-pub(crate) const MAX_PATH_BYTES: usize = 512;
+pub const MAX_PATH_BYTES: usize = 512;
 /// The mentions that are read of one call, unless its fragments are wanted too.
 const MAX_MENTIONS: usize = 256;
 /// Scripts that are arguments of a shell are read to this depth.

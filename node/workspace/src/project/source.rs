@@ -14,7 +14,7 @@ const MAX_OUTPUT_BYTES: u64 = 4 * 1024 * 1024;
 const MAX_LISTING_BYTES: u64 = 32 * 1024 * 1024;
 
 /// The lines of the files at `HEAD` that have one of `values`. Some or all are missing if git is absent or slow.
-pub(crate) fn tracked_lines(checkout: &Path, values: &BTreeSet<&str>) -> String {
+pub fn tracked_lines(checkout: &Path, values: &BTreeSet<&str>) -> String {
     search(checkout, values).unwrap_or_else(|error| {
         tracing::warn!(%error, "cannot search the project's source with git, so a lesson may lose one of its words");
         String::new()
@@ -113,7 +113,7 @@ fn run(git: &mut Command, deadline: Instant, max_bytes: u64) -> io::Result<Outpu
 }
 
 /// The output of a git command that only reads. `None` if it fails or exceeds a limit. A search may find nothing.
-pub(crate) fn read_git(checkout: &Path, args: &[&str]) -> Option<String> {
+pub fn read_git(checkout: &Path, args: &[&str]) -> Option<String> {
     let output = run(git(checkout).args(args).stdin(Stdio::null()), Instant::now() + TIMEOUT, MAX_OUTPUT_BYTES).ok()?;
     matches!(output.status?.code(), Some(0 | 1)).then_some(output.text)
 }

@@ -8,19 +8,19 @@ use std::{
     path::Path,
 };
 
+use folklore_api::{ApiError, ApiResult};
 use folklore_os::Replacement;
 use serde::Deserialize;
 use toml_writer::ToTomlValue;
 
 use super::remote;
-use crate::api::{ApiError, ApiResult};
 
 const MAX_BYTES: u64 = 16 * 1024;
 /// Enough of a bank's id to recognise it, but not to ask a peer for it.
 const ID_CHARS: usize = 32;
 
 #[derive(Deserialize)]
-pub(crate) struct TeamFile {
+pub struct TeamFile {
     /// The start of the bank's id.
     pub bank: String,
     /// The URL of the mailbox, unless that is the project's own repository.

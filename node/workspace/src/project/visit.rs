@@ -18,17 +18,17 @@ use super::{
 const END_BYTES: usize = 8 * 1024;
 
 impl Project {
-    pub(crate) fn is_checkout(&self) -> bool {
+    pub fn is_checkout(&self) -> bool {
         self.root.join(".git").exists()
     }
 
     /// The working directory that a tool call's arguments set, if any.
-    pub(crate) fn directory_argument(arguments: &serde_json::Value) -> Option<&str> {
+    pub fn directory_argument(arguments: &serde_json::Value) -> Option<&str> {
         DIRECTORY_ARGUMENTS.iter().find_map(|name| arguments[name].as_str())
     }
 
     /// The other project that an action enters or names a path in, if it is run in `folder`.
-    pub(crate) fn other_in(&self, folder: &Path, action: &str) -> Option<Self> {
+    pub fn other_in(&self, folder: &Path, action: &str) -> Option<Self> {
         let mut mentions = ends(action).into_iter().flat_map(|text| Reader::new(folder).with_fragments().read(text));
         mentions.find_map(|Mention { role, name, path }| match role {
             Role::Directory => self.other_entered(&path),
@@ -38,7 +38,7 @@ impl Project {
     }
 
     /// The project of a working directory, unless that is this one, a submodule, a scratch folder or a tool's.
-    pub(crate) fn other_entered(&self, folder: &Path) -> Option<Self> {
+    pub fn other_entered(&self, folder: &Path) -> Option<Self> {
         let other = Self::of(&canonicalize(folder).unwrap_or_else(|_| folder.to_owned()));
         let is_other = if other.root.starts_with(&self.root) {
             other.root.join(".git").is_dir()

@@ -3,16 +3,11 @@
 
 use std::collections::BTreeSet;
 
+use folklore_model_jobs::{WHOLE, answer, quoted};
+use folklore_privacy::{WordJudgement, placeholder};
 use serde::Deserialize;
 
-use crate::{
-    learning::{
-        induction::answer,
-        render::{WHOLE, quoted},
-        writer::reflection::{MASK, Operation},
-    },
-    privacy::sanitize::{WordJudgement, placeholder},
-};
+use crate::reflection::{MASK, Operation};
 
 pub(super) struct DoubtfulWords {
     words: BTreeSet<String>,

@@ -5,19 +5,16 @@ mod nomination;
 
 use std::collections::BTreeMap;
 
+use folklore_model_jobs::{WHOLE, answer, quoted};
+use folklore_privacy::{SUBSTITUTION, Wording, routine::wordings};
+use folklore_recall::line_body;
 use serde::Deserialize;
 
 use self::nomination::{Nominee, Runs};
-use crate::learning::{
-    induction::answer,
-    lines,
-    render::{WHOLE, quoted},
-    writer::{
-        input::JobInput,
-        reflection::{Note, Operation},
-    },
+use crate::{
+    input::JobInput,
+    reflection::{Note, Operation},
 };
-use crate::privacy::sanitize::routine::{SUBSTITUTION, Wording, wordings};
 
 /// The code that is shown on each side of a routine's words.
 const CODE_CONTEXT_BYTES: usize = 80;
@@ -93,7 +90,7 @@ impl JudgedLines {
 }
 
 fn statements_of(note: &Note) -> Vec<Statement> {
-    let is_new = |line: &str| !note.published.iter().any(|other| other == line || other == lines::body(line));
+    let is_new = |line: &str| !note.published.iter().any(|other| other == line || other == line_body(line));
     let plain = |line: &str| Statement { words: line.to_owned(), shown: line.to_owned() };
     if !note.is_routine() {
         return note.text.lines().filter(|line| is_new(line)).chain([note.title.as_str()]).map(plain).collect();

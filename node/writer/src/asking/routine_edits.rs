@@ -2,17 +2,13 @@
 //! whole answer written again, for a word or two.
 
 use folklore_formats::storable_code;
+use folklore_model_jobs::{ModelCalls, ModelQuestion, PromptBudget, WHOLE, answer, quoted, schema::object};
 use folklore_models::chat::{Prompt, Schemas};
 use folklore_protocol::canonical::{Lines, normalise};
 use serde::Deserialize;
 use serde_json::json;
 
-use crate::learning::{
-    induction::{answer, schema::object},
-    render::{PromptBudget, WHOLE, quoted},
-    worker::{self, ModelCalls, ModelQuestion},
-    writer::reflection::Note,
-};
+use crate::reflection::Note;
 
 /// Each edit can multiply a text, so a faulty answer is given up at this size.
 const MAX_EDITED_BYTES: usize = 64 << 10;
@@ -35,7 +31,7 @@ struct Edit {
 
 /// The routine after the model's edits, which nothing has checked yet. `None` if they change nothing, or the call fails.
 pub(super) async fn ask(calls: &ModelCalls<'_>, routine: &Note, problem: &str) -> Option<Note> {
-    let edits = worker::ask(calls, &mut RoutineEdits { routine, problem }).await;
+    let edits = folklore_model_jobs::ask(calls, &mut RoutineEdits { routine, problem }).await;
     let edits = edits.inspect_err(|error| tracing::warn!(%error, "cannot ask for edits of a routine, so it waits"));
     let mut edited = routine.clone();
     for edit in edits.ok()?.iter().filter(|it| !it.old.is_empty()) {

@@ -1,11 +1,10 @@
 //! Puts the guards' two questions into one call, since most answers that raise one also raise the other.
 
+use folklore_model_jobs::{ModelQuestion, PromptBudget, schema::object};
 use folklore_models::chat::{Prompt, Schemas};
 
 use super::{doubtful_words::DoubtfulWords, ordered_steps::OrderedSteps};
-use crate::learning::{
-    induction::schema::object, render::PromptBudget, worker::ModelQuestion, writer::reflection::schema::list_of,
-};
+use crate::reflection::schema::list_of;
 
 /// At least one is present.
 pub(super) struct ShortQuestions<'a> {

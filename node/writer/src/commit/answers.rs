@@ -1,11 +1,10 @@
 //! Tells redaction which words the writer's prompt gives as right answers.
 
+use folklore_ingest::Ingest;
+use folklore_privacy::{AnsweredCase, Answers};
 use folklore_protocol::{LessonId, Outcome};
 
-use crate::{
-    learning::{ingest::Ingest, writer::input::JobInput},
-    privacy::sanitize::{AnsweredCase, Answers},
-};
+use crate::input::JobInput;
 
 pub(super) fn answers_for(ingest: &Ingest, input: &JobInput, earlier_versions: &[LessonId]) -> Answers {
     let mut answers = Answers::default();

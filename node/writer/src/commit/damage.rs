@@ -1,24 +1,21 @@
 //! Finds the lessons of a reflection that redaction would ruin, and has them wait for a person.
 
+use folklore_api::ApiResult;
 use folklore_fixes::tags::Tags;
+use folklore_ingest::{
+    Doubts, LessonPlacement, LinePosition, OmissionReason, ProjectLesson, RedactionLoss, Replaced, SourceId,
+    WaitingLesson, lines,
+};
+use folklore_privacy::{Strictness, Supplied};
 use folklore_protocol::LessonId;
+use folklore_recall::{given_text, triggers};
+use folklore_run_log::CaseSource;
 use folklore_store::{learn::Draft, lesson_class::Classified};
 
 use super::Committer;
 use crate::{
-    api::ApiResult,
-    learning::{
-        ingest::{Doubts, LessonPlacement, OmissionReason, RedactionLoss, SourceId, WaitingLesson},
-        lines::{self, LinePosition},
-        run_log::source::CaseSource,
-        teaching::{ProjectLesson, Replaced},
-        writer::{
-            input::JobInput,
-            reflection::{Answered, MASK, Note, Operation},
-        },
-    },
-    privacy::sanitize::{Strictness, Supplied},
-    recall::{given_text, triggers},
+    input::JobInput,
+    reflection::{Answered, MASK, Note, Operation},
 };
 
 impl Committer {

@@ -1,18 +1,13 @@
 //! Recognises what a person has discarded in `review`, when the writer offers it again.
 
+use folklore_api::ApiResult;
+use folklore_ingest::{Ingest, WaitingLesson, lines};
+use folklore_privacy::placeholder;
 use folklore_store::lesson_class::Classified;
 
 use crate::{
-    api::ApiResult,
-    learning::{
-        ingest::{Ingest, WaitingLesson},
-        lines,
-        writer::{
-            reflection::{LessonShape, MASK, Note, Reflection},
-            rewrites::is_same_rule,
-        },
-    },
-    privacy::sanitize::placeholder,
+    reflection::{LessonShape, MASK, Note, Reflection},
+    rewrites::is_same_rule,
 };
 
 pub(super) struct Discarded {

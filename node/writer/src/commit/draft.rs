@@ -6,32 +6,23 @@ use folklore_fixes::{
     Analysis,
     tags::{DECISION, TEMPORARY},
 };
+use folklore_ingest::{Ingest, ProjectLesson, title};
+use folklore_model_jobs::Transcript;
+use folklore_privacy::{Caller, RunPolicy, Supplied, readers::PRIVATE_TAG};
 use folklore_protocol::{Evidence, LessonId, LessonKind};
+use folklore_recall::{
+    FROM_CONVERSATION, FROM_CORRECTION, FROM_PAST_CASES, SAFETY_TAG,
+    compact::{GUESS_TAG, PAST_CASES_TAG},
+    reliance::FROM_VERDICT,
+    triggers::ONE_SUBJECT_TAG,
+};
+use folklore_run_log::Inquiry;
 use folklore_store::lesson_class::LessonMark;
 
 use super::{Background, Committer, answers::answers_for};
 use crate::{
-    learning::{
-        ingest::Ingest,
-        render::Transcript,
-        run_log::source::Inquiry,
-        teaching::{ProjectLesson, title},
-        writer::{
-            input::JobInput,
-            reflection::{Note, NoteKind},
-        },
-    },
-    privacy::{
-        readers::PRIVATE_TAG,
-        run_policy::RunPolicy,
-        sanitize::{Caller, Supplied},
-    },
-    recall::{
-        compact::{GUESS_TAG, PAST_CASES_TAG},
-        reliance::FROM_VERDICT,
-        results::{FROM_CONVERSATION, FROM_CORRECTION, FROM_PAST_CASES, SAFETY_TAG},
-        triggers::ONE_SUBJECT_TAG,
-    },
+    input::JobInput,
+    reflection::{Note, NoteKind},
 };
 
 const MAX_ERROR_TAGS: usize = 3;

@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
+use folklore_ingest::WaitingLesson;
 use folklore_protocol::LessonId;
 use parking_lot::Mutex;
 
-use crate::learning::{ingest::WaitingLesson, writer::reflection::Note};
+use crate::reflection::Note;
 
 /// What has become of one note. If both lists are empty, a guard has refused it.
 #[derive(Default)]
-pub(in crate::learning::writer) struct NoteEffect {
+pub(crate) struct NoteEffect {
     /// The lessons that now have its text, or a part of it.
     pub stored: Vec<LessonId>,
     pub waiting: Vec<WaitingLesson>,
@@ -17,7 +18,7 @@ pub(in crate::learning::writer) struct NoteEffect {
 
 /// What has become of an answer.
 #[derive(Default)]
-pub(in crate::learning::writer) struct Applied<'a> {
+pub(crate) struct Applied<'a> {
     /// The lessons that are new.
     pub written: Vec<LessonId>,
     pub notes: Vec<(&'a Note, NoteEffect)>,
@@ -26,7 +27,7 @@ pub(in crate::learning::writer) struct Applied<'a> {
 
 /// Collects the effect of the note that is being committed. Clones share it.
 #[derive(Clone, Default)]
-pub(in crate::learning::writer) struct EffectLog(Arc<Mutex<NoteEffect>>);
+pub(crate) struct EffectLog(Arc<Mutex<NoteEffect>>);
 
 impl EffectLog {
     pub fn note_stored(&self, id: LessonId) {

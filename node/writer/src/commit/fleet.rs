@@ -2,27 +2,24 @@
 
 use std::collections::BTreeSet;
 
+use folklore_api::ApiResult;
 use folklore_fixes::tags::{DECISION, TEMPORARY, Tags};
+use folklore_ingest::ProjectLesson;
+use folklore_model_jobs::tool_of;
 use folklore_protocol::{Lesson, LessonId, LessonKind, MAX_TAGS};
+use folklore_recall::{
+    SAFETY_TAG,
+    kind_of_work::{tagged_tools, tool_tags},
+    triggers,
+};
+use folklore_scope::{Place, USUAL_HOST_TAG, is_calls_tag};
+use folklore_scripts::routine;
+use folklore_store::nearest::Fit;
 
 use super::Committer;
 use crate::{
-    api::ApiResult,
-    learning::{
-        obstacle::tool_of,
-        teaching::ProjectLesson,
-        writer::{
-            input::JobInput,
-            reflection::{Note, NoteKind},
-        },
-    },
-    recall::{
-        kind_of_work::{Fit, tagged_tools, tool_tags},
-        results::SAFETY_TAG,
-        triggers,
-    },
-    scope::{Place, USUAL_HOST_TAG, is_calls_tag},
-    scripts::routine,
+    input::JobInput,
+    reflection::{Note, NoteKind},
 };
 
 /// A draft gets no more tags than this here. The others are needed for its project, its role and its history.

@@ -2,30 +2,24 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_api::ApiResult;
+use folklore_ingest::{Doubts, LinePosition, OmissionReason, Rewrite, lines, links};
 use folklore_protocol::{
     LessonId,
     canonical::{Lines, normalise},
 };
+use folklore_recall::{Danger, line_body};
 use folklore_store::run::Step;
 
 use super::{Committer, discarded::Discarded};
 use crate::{
-    api::ApiResult,
-    learning::{
-        ingest::{Doubts, OmissionReason},
-        lines::{self, LinePosition, Rewrite},
-        teaching::links,
-        writer::{
-            input::JobInput,
-            reflection::{
-                Answered, LessonShape, MASK, Note, Operation, Reflection,
-                findings::{Hold, HoldReason},
-            },
-            results,
-            rewrites::is_same_rule,
-        },
+    input::JobInput,
+    reflection::{
+        Answered, LessonShape, MASK, Note, Operation, Reflection,
+        findings::{Hold, HoldReason},
     },
-    recall::Danger,
+    results,
+    rewrites::is_same_rule,
 };
 
 /// Removing a line changes the context of the others, so redaction judges the rest again.
@@ -82,8 +76,8 @@ impl Committer {
         }
         let stored = if is_unchanged { None } else { self.add(answer, &rest)? };
         if stored.is_some() {
-            let stored_lines = Vec::from_iter(rest.text.lines().map(lines::body));
-            self.drop_waiting_lines(source, |it| stored_lines.contains(&lines::body(&it.fields.content)))?;
+            let stored_lines = Vec::from_iter(rest.text.lines().map(line_body));
+            self.drop_waiting_lines(source, |it| stored_lines.contains(&line_body(&it.fields.content)))?;
         }
         if lines.is_empty() {
             return Ok(stored);
@@ -111,7 +105,7 @@ impl Committer {
     /// Has all of a note wait for the operator, unless a person has refused it before.
     fn hold_whole(&self, answer: &Answered, note: &Note, discarded: &Discarded) -> ApiResult<Option<LessonId>> {
         let is_refused =
-            |line: &str| !note.published.iter().any(|it| it == lines::body(line)) && discarded.has_line(line, true);
+            |line: &str| !note.published.iter().any(|it| it == line_body(line)) && discarded.has_line(line, true);
         if discarded.has_rule(note) || (note.shape == LessonShape::List && note.text.lines().any(is_refused)) {
             self.leave_out(&answer.shown.input.source, OmissionReason::Removed, &note.text)?;
             return Ok(None);
@@ -144,7 +138,7 @@ impl Committer {
         let mut rewrite = rewrite_of(answer, note);
         let mut withheld = BTreeMap::new();
         for (at, line) in rewrite.new.iter().enumerate() {
-            if note.published.iter().any(|other| other == lines::body(line)) {
+            if note.published.iter().any(|other| other == line_body(line)) {
                 continue;
             }
             let unused_link = || links::has_unused(line, used.iter()).then_some(Danger::UnverifiedLink);
@@ -182,7 +176,7 @@ impl Committer {
                 withheld.entry(at).or_insert(Withheld::Doubtful(Doubts { words, concern: None }));
             }
             // A new run may show that a stored line has a credential.
-            let is_sound = |old: &&str| !rest.text.contains(lines::body(old)) || !is_damaged(lines::body(old));
+            let is_sound = |old: &&str| !rest.text.contains(line_body(old)) || !is_damaged(line_body(old));
             rewrite.old.retain(is_sound);
             rewrite.moved.retain(is_sound);
         }

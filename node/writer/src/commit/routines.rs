@@ -1,6 +1,11 @@
 //! Applies the guards for text to a routine, which is stored whole, waits whole, or is left out.
 
+use folklore_api::ApiResult;
+use folklore_formats::brief;
+use folklore_ingest::{Doubts, OmissionReason, RedactionLoss, links};
+use folklore_privacy::{ids_in_code, placeholder, routine::effective_words};
 use folklore_protocol::LessonId;
+use folklore_recall::{Danger, held_words};
 use folklore_store::redact::{Classes, fires};
 
 use super::{
@@ -9,24 +14,15 @@ use super::{
     lines::{MAY_BE_ORDERED, used_links},
 };
 use crate::{
-    api::ApiResult,
-    learning::{
-        ingest::{Doubts, OmissionReason, RedactionLoss},
-        teaching::links,
-        writer::{
-            reflection::{Answered, Note, Operation, Reflection},
-            replay,
-        },
-    },
-    privacy::sanitize::{brief, ids_in_code, placeholder, routine::effective_words},
-    recall::{Danger, held_words},
+    reflection::{Answered, Note, Operation, Reflection},
+    replay,
 };
 
 /// The passages that an objection quotes.
 const MAX_QUOTED: usize = 6;
 
 /// Why agents cannot get a routine as it is.
-pub(in crate::learning::writer) struct RoutineFault {
+pub(crate) struct RoutineFault {
     /// Worded for the model.
     pub problem: String,
     /// Present if a person may still approve the routine.

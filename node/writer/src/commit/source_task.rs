@@ -1,21 +1,17 @@
 //! Gives a lesson the task that taught it, by which similar tasks find it.
 
+use folklore_api::ApiResult;
+use folklore_ingest::ProjectLesson;
+use folklore_privacy::{Strictness, placeholder};
 use folklore_protocol::{BankId, LessonId, Outcome};
+use folklore_recall::kind_of_work::agent_tags;
+use folklore_run_log::Inquiry;
 
 use super::Committer;
 use crate::{
-    api::ApiResult,
-    learning::{
-        run_log::source::Inquiry,
-        teaching::ProjectLesson,
-        writer::{
-            input::JobInput,
-            job_context::TaskWording,
-            reflection::{MASK, Note},
-        },
-    },
-    privacy::sanitize::{Strictness, placeholder},
-    recall::kind_of_work::agent_tags,
+    input::JobInput,
+    job_context::TaskWording,
+    reflection::{MASK, Note},
 };
 
 /// A longer text would dilute its embedding.

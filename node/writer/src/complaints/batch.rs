@@ -2,7 +2,14 @@
 
 use std::ops::Range;
 
+use folklore_api::{ApiError, ApiResult, Ask};
+use folklore_banks::{LoadError, archive};
+use folklore_events::parse_digest;
+use folklore_ingest::Ingest;
+use folklore_model_jobs::{InductionPlan, JobMaterial, Work};
 use folklore_protocol::BankId;
+use folklore_run_log::StepsLocation;
+use folklore_scope::environment::environment_of;
 use folklore_store::{
     run::{Run, digest_hex},
     storage::jobs::Job,
@@ -11,20 +18,9 @@ use serde::{Deserialize, Serialize};
 
 use super::replies::{Reply, replies_in};
 use crate::{
-    api::{ApiError, ApiResult, Ask},
-    banks::archive::{self, LoadError},
-    conversations::run_names::parse_digest,
-    environment::environment_of,
-    learning::{
-        ingest::Ingest,
-        run_log::case::StepsLocation,
-        worker::{InductionPlan, JobMaterial, Work},
-        writer::{
-            case::{CapturedRun, mask, transcript_of},
-            case_store::CaseStore,
-            ledger::{self, Ledger},
-        },
-    },
+    case::{CapturedRun, mask, transcript_of},
+    case_store::CaseStore,
+    ledger::{self, Ledger},
 };
 
 /// So many replies make the instructions a few per cent of a prompt.
@@ -149,7 +145,7 @@ impl Owner {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(in crate::learning::writer) struct Batch {
+pub(crate) struct Batch {
     pub(super) owner: Owner,
     pub(super) runs: Vec<UnreadSteps>,
     pub(super) reply_count: usize,

@@ -2,22 +2,18 @@
 
 use std::collections::BTreeSet;
 
+use folklore_api::ApiResult;
+use folklore_ingest::SourceId;
+use folklore_model_jobs::InductionPlan;
 use folklore_models::chat::estimate_tokens;
 
 use super::{
     batch::{Batch, Owner, UnreadSteps},
     question,
 };
-use crate::{
-    api::ApiResult,
-    learning::{
-        ingest::SourceId,
-        worker::InductionPlan,
-        writer::{LessonWriter, case::CapturedRun, ledger::Ledger},
-    },
-};
+use crate::{LessonWriter, case::CapturedRun, ledger::Ledger};
 
-pub(crate) struct ImportedReplies<'a> {
+pub struct ImportedReplies<'a> {
     lesson_writer: &'a LessonWriter,
     plan: InductionPlan,
     stamp_ms: u64,

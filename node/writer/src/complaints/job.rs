@@ -2,7 +2,15 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use folklore_api::ApiResult;
+use folklore_banks::archive::run_in_bank;
+use folklore_ingest::SourceId;
+use folklore_model_jobs::{Completion, InductionPlan, LoadedJob, ModelCalls, ModelError};
+use folklore_privacy::recorded_name;
+use folklore_run_log::Complaint;
+use folklore_stats::AgentKey;
 use folklore_store::storage::jobs::JobId;
+use folklore_workspace::project;
 use futures::future::BoxFuture;
 
 use super::{
@@ -10,27 +18,15 @@ use super::{
     question,
     replies::Reply,
 };
-use crate::{
-    api::ApiResult,
-    banks::archive::run_in_bank,
-    learning::{
-        ingest::SourceId,
-        run_log::grade::Complaint,
-        worker::{Completion, InductionPlan, LoadedJob, ModelCalls, ModelError},
-        writer::{LessonWriter, case::CapturedRun},
-    },
-    privacy::run_policy::recorded_name,
-    stats::agents::AgentKey,
-    workspace::project,
-};
+use crate::{LessonWriter, case::CapturedRun};
 
 /// Makes cases of conversations, which only their own service can do.
-pub(crate) trait ConversationCases: Send + Sync {
+pub trait ConversationCases: Send + Sync {
     /// `None` if the conversation has no file. Blocks.
     fn case_of(&self, id: &str) -> ApiResult<Option<CapturedRun>>;
 }
 
-pub(in crate::learning::writer) struct ComplaintsJob {
+pub(crate) struct ComplaintsJob {
     lesson_writer: LessonWriter,
     conversations: Arc<dyn ConversationCases>,
     /// The job's model and budget, which also read the runs that have complaints.

@@ -11,11 +11,14 @@
 //! | commit | [`job`] | each complaint becomes feedback on its run, which the writer then reads |
 
 mod batch;
-mod imported;
-mod job;
+pub(crate) mod imported;
+pub(crate) mod job;
 mod question;
 mod replies;
 mod waiting;
 
-pub(super) use self::{batch::Batch, job::ComplaintsJob, waiting::WaitingReplies};
-pub(crate) use self::{imported::ImportedReplies, job::ConversationCases};
+pub(crate) use self::{
+    batch::Batch,
+    job::{ComplaintsJob, ConversationCases},
+    waiting::WaitingReplies,
+};

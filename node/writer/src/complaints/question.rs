@@ -2,16 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use folklore_model_jobs::{ModelCalls, ModelError, ModelQuestion, PromptBudget, answer, schema::object};
 use folklore_models::chat::{Prompt, Schemas, estimate_tokens};
 use serde::Deserialize;
 
 use super::batch::FULL_BATCH_REPLIES;
-use crate::learning::{
-    induction::{answer, schema::object},
-    render::PromptBudget,
-    worker::{self, ModelCalls, ModelError, ModelQuestion},
-    writer::reflection::schema::list_of,
-};
+use crate::reflection::schema::list_of;
 
 pub(super) const INSTRUCTIONS: &str = prompt!("complaints");
 const HEADING: &str = "REPLIES\n";
@@ -39,7 +35,7 @@ pub(super) async fn ask(calls: &ModelCalls<'_>, replies: Vec<&str>) -> Result<BT
     let mut asked = 0;
     while asked < items.len() {
         let mut question = FindComplaints { items: &items[asked..], shown: 0 };
-        let numbers = worker::ask(calls, &mut question).await?.map_err(ModelError::NoVerdict)?;
+        let numbers = folklore_model_jobs::ask(calls, &mut question).await?.map_err(ModelError::NoVerdict)?;
         for number in numbers {
             complaints.insert(question.items[number - 1].to_owned());
         }

@@ -1,12 +1,8 @@
 //! Takes a user's replies from a run, each with the little that is needed to understand it.
 
 use folklore_formats::page;
+use folklore_model_jobs::{Transcript, WHOLE, quoted, shortened, tool_of};
 use folklore_store::run::Step;
-
-use crate::learning::{
-    obstacle::tool_of,
-    render::{Transcript, WHOLE, quoted, shortened},
-};
 
 /// What the model sees of the agent's words and of the user's. A longer text loses its middle.
 const AGENT_BYTES: usize = 220;

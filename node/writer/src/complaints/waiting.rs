@@ -5,20 +5,16 @@
 
 use std::{sync::Arc, time::Duration};
 
+use folklore_api::ApiResult;
+use folklore_ingest::Ingest;
+use folklore_model_jobs::InductionPlan;
+use folklore_pacing::timing;
 use folklore_protocol::BankId;
 use folklore_store::storage::{bank::MAX_SETTING_BYTES, jobs::Settings};
 use serde::{Deserialize, Serialize};
 
 use super::batch::{Batch, Owner, UnreadSteps};
-use crate::{
-    api::ApiResult,
-    learning::{
-        ingest::Ingest,
-        worker::InductionPlan,
-        writer::{case::CapturedRun, ledger::Ledger, queue::Queue},
-    },
-    timing,
-};
+use crate::{case::CapturedRun, ledger::Ledger, queue::Queue};
 
 const SETTING: &str = "complaints:waiting";
 /// How long a batch waits for further runs.
@@ -32,7 +28,7 @@ struct OpenBatch {
     due_ms: u64,
 }
 
-pub(in crate::learning::writer) struct WaitingReplies {
+pub(crate) struct WaitingReplies {
     ingest: Ingest,
     queue: Arc<Queue>,
     /// `None` if reflection is off. Replies that wait already then stay until it is on again.

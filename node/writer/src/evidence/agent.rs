@@ -1,6 +1,10 @@
 //! The kept runs of one agent in one project.
 
+use folklore_api::ApiResult;
+use folklore_privacy::{GATEWAY_AGENT, RunPolicy};
 use folklore_protocol::Outcome;
+use folklore_recall::kind_of_work::{has_name, main_tags};
+use folklore_run_log::CaseSource;
 use folklore_store::example::agent::may_be_same;
 
 use super::{
@@ -9,17 +13,11 @@ use super::{
     retries::Retries,
     system_prompts::FixedText,
 };
-use crate::{
-    api::ApiResult,
-    learning::run_log::source::CaseSource,
-    privacy::{run_policy::RunPolicy, sanitize::GATEWAY_AGENT},
-    recall::kind_of_work::{has_name, main_tags},
-};
 
 /// The latest runs whose files lose a sentence that is no longer fixed. It bounds the writes after an edit of the prompt.
 const REVISED_RUNS: usize = 32;
 
-pub(in crate::learning::writer) struct Agent {
+pub(crate) struct Agent {
     /// Has the bank, the project and the agent, and nothing of any run.
     pub source: CaseSource,
     /// Oldest first.

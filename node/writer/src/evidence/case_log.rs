@@ -10,17 +10,16 @@ use std::{
     path::Path,
 };
 
+use folklore_config::private_files::{self as files, FileError};
 use folklore_protocol::LessonId;
+use folklore_run_log::Inquiry;
+use folklore_store::integrity;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use crate::{
-    config::private_files::{self as files, FileError},
-    integrity,
-    learning::{run_log::source::Inquiry, writer::case::CapturedRun},
-};
+use crate::case::CapturedRun;
 
 /// The directory in a home.
-pub(crate) const DIR: &str = "episodes/cases";
+pub const DIR: &str = "episodes/cases";
 pub(super) const EXTENSION: &str = ".jsonl";
 
 /// The bytes of a line in its file, with the line break.
@@ -33,7 +32,7 @@ struct Header {
 
 /// The contents of a case's line.
 #[derive(Serialize, Deserialize)]
-pub(in crate::learning::writer) struct CaseLine {
+pub(crate) struct CaseLine {
     run: CapturedRun,
     graded_ms: u64,
     /// Release 0.1.4 kept a guess's lessons here.

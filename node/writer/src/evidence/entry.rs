@@ -2,24 +2,16 @@
 
 use std::{path::Path, sync::Arc};
 
+use folklore_api::{ApiResult, is_same_score};
+use folklore_ingest::SourceId;
+use folklore_model_jobs::{has_obstacle, tool_of};
 use folklore_protocol::Outcome;
+use folklore_run_log::{CaseGrade, CaseSource, CaseSummary, KeptCase, Rank};
 
 use super::case_log::{self, CaseLine, Line};
 use crate::{
-    api::{ApiResult, is_same_score},
-    learning::{
-        ingest::SourceId,
-        obstacle::{has_obstacle, tool_of},
-        run_log::{
-            case::{CaseSummary, KeptCase},
-            grade::{CaseGrade, Rank},
-            source::CaseSource,
-        },
-        writer::{
-            case::CapturedRun, case_store::CaseStore, input::JobInput, ledger, queue::Reference, short_hash, support,
-            terms::Terms,
-        },
-    },
+    case::CapturedRun, case_store::CaseStore, input::JobInput, ledger, lesson_writer::short_hash, queue::Reference,
+    support, terms::Terms,
 };
 
 /// Where a case is.
@@ -37,7 +29,7 @@ pub(super) enum Location {
     Unwritten,
 }
 
-pub(in crate::learning::writer) fn summary_of(run: &CapturedRun) -> CaseSummary {
+pub(crate) fn summary_of(run: &CapturedRun) -> CaseSummary {
     let JobInput { source, transcript, .. } = &run.input;
     let queries = transcript.queries();
     let corrections = run.input.corrections().flat_map(|it| it.texts());
@@ -53,7 +45,7 @@ pub(in crate::learning::writer) fn summary_of(run: &CapturedRun) -> CaseSummary 
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::learning::writer) enum State {
+pub(crate) enum State {
     /// The writer has read it, or need not. It serves for comparison.
     Settled,
     /// It waits for other runs to share a call with.
@@ -86,7 +78,7 @@ impl State {
     }
 }
 
-pub(in crate::learning::writer) struct EvidenceEntry {
+pub(crate) struct EvidenceEntry {
     pub id: SourceId,
     pub(super) location: Location,
     pub bytes: u64,
@@ -109,7 +101,7 @@ pub(in crate::learning::writer) struct EvidenceEntry {
     pub is_failure: bool,
     pub terms: Terms,
     pub steps: usize,
-    /// See [`CaseSource::signals`](crate::learning::writer::CaseSource::signals).
+    /// See `CaseSource::signals`.
     pub signals: Vec<String>,
     pub state: State,
 }

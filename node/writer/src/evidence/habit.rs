@@ -1,16 +1,17 @@
 //! Tells an agent that works in many steps from one that makes single decisions, where one short run cannot.
 
+use folklore_recall::kind_of_work::work_tags;
+use folklore_run_log::CaseSource;
 use folklore_store::{example::agent::may_be_same, lesson_class::LessonMark};
 
 use super::Evidence;
-use crate::{learning::run_log::source::CaseSource, recall::kind_of_work::work_tags};
 
 /// A run with fewer steps may be a decision that has yet to get its grade.
 const MIN_STEPS: usize = 2;
 
 /// How an agent usually works, which decides who reads its short runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::learning::writer) enum Habit {
+pub(crate) enum Habit {
     Unknown,
     HasPlaybook,
     MakesDecisions,
@@ -18,7 +19,7 @@ pub(in crate::learning::writer) enum Habit {
 
 /// Some runs of one agent, by who reads them.
 #[derive(Debug, Clone, Copy, Default)]
-pub(in crate::learning::writer) struct RunCounts {
+pub(crate) struct RunCounts {
     pub on_track: usize,
     pub decisions: usize,
 }

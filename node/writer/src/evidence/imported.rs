@@ -9,7 +9,12 @@ use std::{
     sync::Arc,
 };
 
+use folklore_api::ApiResult;
+use folklore_config::private_files::{self as files, FileError};
+use folklore_ingest::SourceId;
 use folklore_protocol::{BankId, Outcome};
+use folklore_run_log::CaseSource;
+use folklore_store::integrity;
 use rayon::prelude::*;
 
 use super::{
@@ -18,23 +23,14 @@ use super::{
     entry::{EvidenceEntry, Location},
     surplus::{CaseSize, surplus},
 };
-use crate::{
-    api::ApiResult,
-    config::private_files::{self as files, FileError},
-    integrity,
-    learning::{
-        ingest::SourceId,
-        run_log::source::CaseSource,
-        writer::{case::CapturedRun, held_out, ledger, reading_plan::Candidate, reflection},
-    },
-};
+use crate::{case::CapturedRun, held_out, ledger, reading_plan::Candidate, reflection};
 
 /// The imported cases that a site keeps, and the size of their lines.
-pub(crate) const MAX_IMPORTED_CASES: usize = 200_000;
+pub const MAX_IMPORTED_CASES: usize = 200_000;
 const MAX_IMPORTED_BYTES: u64 = 1024 * 1024 * 1024;
 
 /// What is known of an imported case without reading it.
-pub(in crate::learning::writer) struct ImportedEntry {
+pub(crate) struct ImportedEntry {
     pub entry: EvidenceEntry,
     /// A hash of its texts, its grade and its date.
     fingerprint: u64,
@@ -69,7 +65,7 @@ impl ImportedEntry {
 }
 
 /// A case that is about to be kept.
-pub(in crate::learning::writer) struct NewCase {
+pub(crate) struct NewCase {
     pub case: CapturedRun,
     /// The text that may be kept of its system prompt.
     pub instructions: Arc<str>,
@@ -109,7 +105,7 @@ impl NewCase {
 }
 
 /// The cases in one file. They are all of one agent.
-pub(in crate::learning::writer) struct CaseFile {
+pub(crate) struct CaseFile {
     pub path: Arc<Path>,
     /// Has the bank, the project and the agent, and nothing of any case.
     pub agent: CaseSource,
@@ -180,15 +176,15 @@ impl CaseFile {
 
 /// The bank, and then the project, the work tag, the model that may read the cases, and their track. An imported run is
 /// often named after its model, so its agent's name tells nothing apart.
-pub(in crate::learning::writer) type AgentKey = (BankId, [Option<String>; 4]);
+pub(crate) type AgentKey = (BankId, [Option<String>; 4]);
 
-pub(in crate::learning::writer) fn agent_key(source: &CaseSource) -> AgentKey {
+pub(crate) fn agent_key(source: &CaseSource) -> AgentKey {
     let names = [source.projects.first(), source.work.first(), source.model.as_ref(), source.track.as_ref()];
     (source.bank, names.map(Option::<&String>::cloned))
 }
 
 /// All imported cases of a home.
-pub(in crate::learning::writer) struct Imported {
+pub(crate) struct Imported {
     pub dir: PathBuf,
     pub files: Vec<CaseFile>,
 }

@@ -5,28 +5,24 @@
 
 use std::{collections::BTreeSet, ops::RangeInclusive};
 
+use folklore_api::ApiResult;
+use folklore_ingest::{Ingest, SourceId};
 use folklore_protocol::{BankId, LessonDraft, LessonId};
+use folklore_recall::triggers;
+use folklore_run_log::CaseSource;
 use folklore_store::phrases::Haystack;
 
 use super::{
     Evidence,
     entry::{EvidenceEntry, State},
 };
-use crate::{
-    api::ApiResult,
-    learning::{
-        ingest::{Ingest, SourceId},
-        run_log::source::CaseSource,
-        writer::{ledger, support::has_other_use, terms::Terms},
-    },
-    recall::triggers,
-};
+use crate::{ledger, support::has_other_use, terms::Terms};
 
 /// The ledger has no room for each row of a large table, so an import with more such cases is set aside whole.
 const MAX_CASES_OF_FILE: usize = 2_000;
 
 /// A change that a person has refused.
-pub(in crate::learning::writer) struct RefusedChange {
+pub(crate) struct RefusedChange {
     pub bank: BankId,
     /// Has its project, its agents and its phrases. `None` if this node lacks the text.
     pub rule: Option<LessonDraft>,

@@ -5,10 +5,8 @@ use std::{
     ops::Range,
 };
 
-use crate::{
-    learning::render::shortened,
-    privacy::sanitize::{about_shared_caller, personal_values},
-};
+use folklore_model_jobs::shortened;
+use folklore_privacy::{about_shared_caller, personal_values};
 
 /// Each kept run has a copy of the fixed text, and a window's copies must fit the bytes that it may read.
 const MAX_PROMPT_BYTES: usize = 64_000;
@@ -16,7 +14,7 @@ const MAX_PROMPT_BYTES: usize = 64_000;
 const COMPARED_RUNS: usize = 8;
 
 /// As much of a system prompt as is compared and kept.
-pub(in crate::learning::writer) fn shortened_prompt(prompt: &str) -> String {
+pub(crate) fn shortened_prompt(prompt: &str) -> String {
     shortened(prompt, MAX_PROMPT_BYTES)
 }
 
@@ -47,7 +45,7 @@ impl NotedPrompt {
 
 /// An agent's latest system prompts, and the text that they share.
 #[derive(Default)]
-pub(in crate::learning::writer) struct FixedText {
+pub(crate) struct FixedText {
     /// The latest first.
     prompts: VecDeque<NotedPrompt>,
     current: String,

@@ -6,23 +6,19 @@
 
 use std::collections::BTreeSet;
 
+use folklore_api::ApiResult;
+use folklore_ingest::{LinkedLesson, Relation, SourceId};
 use folklore_protocol::{LessonId, rulebook::Rollback};
+use folklore_recall::written_ms;
+use folklore_run_log::CaseSource;
 
 use super::{
     Evidence,
     entry::{EvidenceEntry, State},
 };
 use crate::{
-    api::ApiResult,
-    learning::{
-        ingest::{LinkedLesson, Relation, SourceId},
-        run_log::source::CaseSource,
-        writer::{
-            ledger::{self, Ledger},
-            support::has_other_use,
-        },
-    },
-    recall::rules::written_ms,
+    ledger::{self, Ledger},
+    support::has_other_use,
 };
 
 impl Evidence {

@@ -2,27 +2,24 @@
 
 use std::{cmp::Reverse, collections::BTreeSet};
 
+use folklore_api::ApiResult;
+use folklore_ingest::SourceId;
+use folklore_run_log::CaseSource;
+
 use super::{
     Evidence, MAX_ATTEMPTS,
     entry::{EvidenceEntry, State},
 };
 use crate::{
-    api::ApiResult,
-    learning::{
-        ingest::SourceId,
-        run_log::source::CaseSource,
-        writer::{
-            input::JobInput,
-            job_context::RunPosition,
-            terms::{Frequencies, Terms},
-        },
-    },
+    input::JobInput,
+    job_context::RunPosition,
+    terms::{Frequencies, Terms},
 };
 
 /// Grades wait while a window is filled, so that is bounded: by the new runs and lessons that earlier runs are compared
 /// with, and by the size of the files that are read.
-pub(in crate::learning::writer) const MAX_COMPARED: usize = 16;
-pub(in crate::learning::writer) const MAX_READ_BYTES: u64 = 8 * 1024 * 1024;
+pub(crate) const MAX_COMPARED: usize = 16;
+pub(crate) const MAX_READ_BYTES: u64 = 8 * 1024 * 1024;
 /// Of an agent's imported cases, so many that share rare words with the new runs are compared with them in full.
 const MAX_SHORTLIST: usize = 500;
 
@@ -88,10 +85,7 @@ fn are_attempts(one: &EvidenceEntry, other: &EvidenceEntry) -> bool {
 }
 
 /// Takes out attempts at the task of `own`: the best, the worst, the unread ones, and then the latest.
-pub(in crate::learning::writer) fn take_attempts<'e>(
-    own: &EvidenceEntry,
-    others: &mut Vec<&'e EvidenceEntry>,
-) -> Vec<&'e EvidenceEntry> {
+pub(crate) fn take_attempts<'e>(own: &EvidenceEntry, others: &mut Vec<&'e EvidenceEntry>) -> Vec<&'e EvidenceEntry> {
     let mut attempts = Vec::from_iter(others.iter().copied().filter(|it| are_attempts(own, it)));
     attempts.sort_by(|one, other| one.rank.compare(&other.rank));
     let extremes = [attempts.first(), attempts.last()].map(|it| it.map(|it| it.id));
@@ -103,10 +97,7 @@ pub(in crate::learning::writer) fn take_attempts<'e>(
 
 /// In turn the most similar failure, the most similar pass and the latest run. A limit shows only between failures and
 /// passes, and a change of policy only in the latest runs.
-pub(in crate::learning::writer) fn by_relevance<'e>(
-    mut runs: Vec<&'e EvidenceEntry>,
-    wanted: &[&Terms],
-) -> Vec<&'e EvidenceEntry> {
+pub(crate) fn by_relevance<'e>(mut runs: Vec<&'e EvidenceEntry>, wanted: &[&Terms]) -> Vec<&'e EvidenceEntry> {
     let frequencies = Frequencies::of(runs.iter().map(|it| &it.terms));
     runs.sort_by_key(|it| Reverse(it.order()));
     let latest = runs.clone();
@@ -126,7 +117,7 @@ pub(in crate::learning::writer) fn by_relevance<'e>(
 
 /// Reads the chosen runs, and numbers them together with that of `input`. The `new` ones count as unread, whatever
 /// their state. `input` then has the strictest privacy of any of them.
-pub(in crate::learning::writer) fn read_window(
+pub(crate) fn read_window(
     input: &mut JobInput,
     own: Option<&EvidenceEntry>,
     chosen: &[&EvidenceEntry],

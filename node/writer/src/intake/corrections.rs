@@ -2,23 +2,19 @@
 //!
 //! The correction is part of the job's input and not of the stored run, so no peer can fetch it.
 
+use folklore_api::{ApiResult, Ask, OLDEST_LEFT_OUT, QUEUE_FULL};
+use folklore_banks::archive::run_in_bank;
+use folklore_model_jobs::InductionPlan;
 use folklore_protocol::{BankId, RunDigest};
+use folklore_run_log::{Correction, RunCorrections};
 
 use super::{Intake, Taken, grades::grade_of};
 use crate::{
-    api::{ApiResult, Ask, OLDEST_LEFT_OUT, QUEUE_FULL},
-    banks::archive::run_in_bank,
-    learning::{
-        run_log::{corrections::RunCorrections, grade::Correction},
-        worker::InductionPlan,
-        writer::{
-            case::CapturedRun,
-            evidence::{Evidence, State, Urgency},
-            input::JobInput,
-            ledger::{self, Ledger},
-            support,
-        },
-    },
+    case::CapturedRun,
+    evidence::{Evidence, State, Urgency},
+    input::JobInput,
+    ledger::{self, Ledger},
+    support,
 };
 
 impl Intake {

@@ -1,26 +1,19 @@
 //! Brings a run's kept feedback to its case, so that every route and every later reading has all of it.
 
+use folklore_api::{ApiResult, Approver, Feedback, TimeMs};
+use folklore_events::rejection_in;
 use folklore_fixes::is_rejected_call;
+use folklore_model_jobs::{JobPlan, ReflectionKind};
 use folklore_protocol::Outcome;
+use folklore_recall::TrialRun;
+use folklore_run_log::{CaseGrade, Correction, RunFeedback};
 
 use super::{Intake, Taken};
 use crate::{
-    api::{ApiResult, Approver, Feedback, TimeMs},
-    learning::{
-        job_plan::{JobPlan, ReflectionKind},
-        rejection::rejection_in,
-        run_log::{
-            feedback::RunFeedback,
-            grade::{CaseGrade, Correction},
-        },
-        writer::{
-            case::CapturedRun,
-            case_store::log_id,
-            input::JobInput,
-            ledger::{self, Ledger},
-        },
-    },
-    recall::results::TrialRun,
+    case::CapturedRun,
+    case_store::log_id,
+    input::JobInput,
+    ledger::{self, Ledger},
 };
 
 impl Intake {

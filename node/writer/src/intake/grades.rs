@@ -1,25 +1,21 @@
 //! Takes in a run without a correction, and undoes its reading when its grade changes.
 
+use folklore_api::ApiResult;
+use folklore_model_jobs::InductionPlan;
 use folklore_protocol::{Outcome, results::Arm};
+use folklore_recall::TrialRun;
+use folklore_run_log::{CaseGrade, Inquiry};
 
 use super::Intake;
 use crate::{
-    api::ApiResult,
-    learning::{
-        run_log::{grade::CaseGrade, source::Inquiry},
-        worker::InductionPlan,
-        writer::{
-            case::CapturedRun,
-            evidence::{Evidence, State, Urgency},
-            input::JobInput,
-            interest::{Interest, interest},
-            ledger::{self, Ledger},
-            run_selection::RunSelection,
-            sample::kinds_of,
-            support,
-        },
-    },
-    recall::results::TrialRun,
+    case::CapturedRun,
+    evidence::{Evidence, State, Urgency},
+    input::JobInput,
+    interest::{Interest, interest},
+    ledger::{self, Ledger},
+    run_selection::RunSelection,
+    sample::kinds_of,
+    support,
 };
 
 /// The values of [`ledger::graded`].

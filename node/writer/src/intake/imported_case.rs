@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
-use crate::learning::{live_run::RunTools, writer::case::CapturedRun};
+use folklore_run_log::RunTools;
+
+use crate::case::CapturedRun;
 
 /// A case as an import has found it.
-pub(crate) struct ImportedCase {
+pub struct ImportedCase {
     pub case: CapturedRun,
     pub system_prompt: Option<Arc<str>>,
     pub tools: Arc<RunTools>,

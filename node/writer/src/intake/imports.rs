@@ -5,31 +5,23 @@ use std::{
     sync::Arc,
 };
 
+use folklore_api::{ApiResult, HeldOutCases, PromptView};
+use folklore_ingest::SourceId;
+use folklore_model_jobs::{FEEDBACK_SUFFIX, InductionPlan, PromptBudget};
+use folklore_run_log::{CaseSource, HeldOut, Inquiry, RunCorrections, RunTools};
+
 use super::{ImportedCase, Intake, corrections, grades::grade_of, precedents::Listings};
 use crate::{
-    api::{ApiResult, HeldOutCases, PromptView},
-    learning::{
-        ingest::SourceId,
-        live_run::RunTools,
-        render::PromptBudget,
-        run_log::{
-            corrections::RunCorrections,
-            source::{CaseSource, HeldOut, Inquiry},
-        },
-        worker::{FEEDBACK_SUFFIX, InductionPlan},
-        writer::{
-            LessonWriter,
-            case::{CapturedRun, without_secrets},
-            evidence::{AgentKey, CaseFile, Evidence, FixedText, Habit, ImportedEntry, NewCase, RunCounts, agent_key},
-            held_out,
-            input::JobInput,
-            ledger::{self, Ledger},
-            queue::input_id,
-            reading_plan,
-            reflection::prompt_view,
-            support,
-        },
-    },
+    LessonWriter,
+    case::{CapturedRun, without_secrets},
+    evidence::{AgentKey, CaseFile, Evidence, FixedText, Habit, ImportedEntry, NewCase, RunCounts, agent_key},
+    held_out,
+    input::JobInput,
+    ledger::{self, Ledger},
+    queue::input_id,
+    reading_plan,
+    reflection::prompt_view,
+    support,
 };
 
 /// What an estimate adds to each call but the first, for the rules that the earlier ones have written.
@@ -43,7 +35,7 @@ const MAX_MEASURED_CALLS: usize = 8;
 
 /// What became of some imported cases.
 #[derive(Default)]
-pub(crate) struct Added {
+pub struct Added {
     pub new: u64,
     /// They were kept already, with other contents.
     pub replaced: u64,
@@ -56,7 +48,7 @@ pub(crate) struct Added {
 
 /// What the writer gets of an import.
 #[derive(Default)]
-pub(crate) struct Reading {
+pub struct Reading {
     /// The cases that no earlier import has offered to the writer.
     pub unread: usize,
     /// The import's other cases.
@@ -77,7 +69,7 @@ pub(crate) struct Reading {
 }
 
 /// One import in progress.
-pub(crate) struct CaseImport<'a> {
+pub struct CaseImport<'a> {
     lesson_writer: &'a LessonWriter,
     plan: Option<InductionPlan>,
     stamp_ms: u64,

@@ -3,24 +3,20 @@
 
 use std::collections::BTreeSet;
 
+use folklore_api::ApiResult;
 use folklore_fixes::tags::Tags;
+use folklore_ingest::SourceId;
+use folklore_privacy::RunPolicy;
 use folklore_protocol::{BankId, Lesson, LessonId};
+use folklore_recall::{Candidate, kind_of_work::work_tags, track_of};
+use folklore_run_log::{CaseSource, Inquiry, Relearning};
 use folklore_store::run::Run;
 
 use super::Intake;
 use crate::{
-    api::ApiResult,
-    learning::{
-        ingest::SourceId,
-        run_log::source::{CaseSource, Inquiry, Relearning},
-        writer::{
-            case::CapturedRun,
-            ledger::{self, Ledger},
-            support,
-        },
-    },
-    privacy::run_policy::RunPolicy,
-    recall::{Candidate, kind_of_work::work_tags, rules::track_of},
+    case::CapturedRun,
+    ledger::{self, Ledger},
+    support,
 };
 
 impl Intake {
@@ -44,7 +40,7 @@ impl Intake {
     }
 
     /// Durably queues an inquiry about some rules for the agent of `rule`, and sets `keys`.
-    pub fn queue_about(&self, rule: &Candidate, inquiry: Inquiry, keys: &[ledger::Key]) -> ApiResult<u64> {
+    pub(crate) fn queue_about(&self, rule: &Candidate, inquiry: Inquiry, keys: &[ledger::Key]) -> ApiResult<u64> {
         let policy = RunPolicy::of_conversation(rule.lesson.tags.projects().cloned().collect(), false, true);
         let agent = rule.standing.evidence.first().map(|it| it.agent.clone()).unwrap_or_default();
         let work = work_tags(&rule.lesson.tags).cloned().collect();

@@ -1,16 +1,13 @@
 //! Consults the ledger of mistakes about a run with feedback, and lists the feedback that no writer may learn from.
 
+use folklore_api::ApiResult;
+use folklore_model_jobs::InductionPlan;
+
 use super::{Intake, feedback::objections_fingerprint};
 use crate::{
-    api::ApiResult,
-    learning::{
-        worker::InductionPlan,
-        writer::{
-            case::CapturedRun,
-            input::JobInput,
-            ledger::{self, Ledger},
-        },
-    },
+    case::CapturedRun,
+    input::JobInput,
+    ledger::{self, Ledger},
 };
 
 const NO_PLAYBOOK: &str = "a user has complained, and only the writer of a playbook reads complaints; \
@@ -66,7 +63,7 @@ impl Intake {
     }
 
     /// Whether a run has come as one that was given its site's exception.
-    pub fn has_followed_exception(&self, case: &CapturedRun) -> bool {
+    pub(crate) fn has_followed_exception(&self, case: &CapturedRun) -> bool {
         Ledger::new(self.ingest.store()).get(&ledger::follows_exception(&case.input.source.bank, &case.identity)) != 0
     }
 }

@@ -1,19 +1,15 @@
-//! Makes the cases for [precedents](crate::precedents) of an import's cases.
+//! Makes the cases for precedents of an import's cases.
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use folklore_ingest::GradedCase;
+use folklore_precedents::{Case, CaseOrigin, Listing};
+use folklore_privacy::without_markers;
 use folklore_store::run::{Run, Step};
 use rayon::prelude::*;
 
 use super::{ImportedCase, Intake};
-use crate::{
-    learning::{
-        ingest::GradedCase,
-        writer::{case::CapturedRun, evidence::NewCase, input::JobInput},
-    },
-    precedents::{Case, CaseOrigin, Listing},
-    privacy::sanitize::without_markers,
-};
+use crate::{case::CapturedRun, evidence::NewCase, input::JobInput};
 
 /// What the system prompts of some imported cases list, by the cases' identities.
 pub(super) struct Listings(BTreeMap<String, (Arc<Listing>, bool)>);

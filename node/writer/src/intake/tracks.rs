@@ -1,23 +1,18 @@
-//! Takes in the runs that a mode has claimed for its [track](crate::learning::writer::run_selection::RunSelection::track).
+//! Takes in the runs that a mode has claimed for its [track](crate::run_selection::RunSelection::track).
 //! They need no grade, and the mode alone decides when they are read.
 
+use folklore_api::ApiResult;
+use folklore_model_jobs::InductionPlan;
 use folklore_protocol::Outcome;
+use folklore_run_log::{CaseGrade, CaseSource, RunTools};
 
 use super::{Intake, grades::grade_of};
 use crate::{
-    api::ApiResult,
-    learning::{
-        live_run::RunTools,
-        run_log::{grade::CaseGrade, source::CaseSource},
-        worker::InductionPlan,
-        writer::{
-            case::{CapturedRun, without_secrets},
-            evidence::{Habit, RunCounts, State, Urgency},
-            ledger::{self, Ledger},
-            modes::{self, Mode},
-            support,
-        },
-    },
+    case::{CapturedRun, without_secrets},
+    evidence::{Habit, RunCounts, State, Urgency},
+    ledger::{self, Ledger},
+    modes::{self, Mode},
+    support,
 };
 
 impl Intake {

@@ -2,19 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use folklore_banks::Shards;
 use folklore_protocol::{Lesson, LessonId};
+use folklore_recall::{Candidate, evidence_in, is_writers, may_be_persons_word};
 use folklore_store::lesson_class::LessonMark;
 
 use super::KnownLessons;
-use crate::{
-    banks::shards::Shards,
-    learning::writer::{input::JobInput, reflection::Correction},
-    recall::{
-        Candidate,
-        results::may_be_persons_word,
-        rules::{evidence_in, is_writers},
-    },
-};
+use crate::{input::JobInput, reflection::Correction};
 
 /// The latest versions of a project's playbooks that are followed to their current ones.
 const MAX_VERSIONS: usize = 256;

@@ -2,17 +2,13 @@
 
 use std::cmp::Reverse;
 
+use folklore_api::ApiResult;
+use folklore_ingest::WaitingLesson;
+use folklore_recall::Danger;
 use folklore_store::lesson_class::Classified;
 
 use super::{KnownLessons, routines::refused_text};
-use crate::{
-    api::ApiResult,
-    learning::{
-        ingest::WaitingLesson,
-        writer::{input::JobInput, reflection::RemovedRule},
-    },
-    recall::Danger,
-};
+use crate::{input::JobInput, reflection::RemovedRule};
 
 const MAX_DISCARDED: usize = 12;
 

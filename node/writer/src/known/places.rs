@@ -2,18 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use folklore_run_log::{CaseSource, Inquiry};
+use folklore_scope::{Host, HostKey, Place, ToolSet, environment::environment_of};
+
 use super::KnownLessons;
-use crate::{
-    environment::environment_of,
-    learning::{
-        run_log::source::{CaseSource, Inquiry},
-        writer::{input::JobInput, visits::Visits},
-    },
-    scope::{Host, HostKey, Place, ToolSet},
-};
+use crate::{input::JobInput, visits::Visits};
 
 /// The places that a job is about.
-pub(in crate::learning::writer) struct JobPlaces<'a> {
+pub(crate) struct JobPlaces<'a> {
     source: &'a CaseSource,
     /// The visited hosts, and the domains above them.
     hosts: BTreeSet<Host>,

@@ -1,7 +1,9 @@
 //! Chooses the removed and rejected lessons that a writer is shown.
 
+use folklore_api::ApiResult;
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Lesson, LessonId};
+use folklore_recall::{Removal, redacted};
 use folklore_store::{
     lesson_class::Classified,
     phrases::Haystack,
@@ -10,11 +12,7 @@ use folklore_store::{
 };
 
 use super::{KnownLessons, routines::refused_text};
-use crate::{
-    api::ApiResult,
-    learning::writer::{input::JobInput, reflection::RemovedRule},
-    recall::{redacted, removals::Removal},
-};
+use crate::{input::JobInput, reflection::RemovedRule};
 
 const MAX_REMOVED: usize = 12;
 /// A conversation that has less of a lesson's terms, and none of its phrases, is about something else.

@@ -1,21 +1,17 @@
 //! Decides which jobs are about routines. No other prompt has any.
 
+use folklore_privacy::redacted;
 use folklore_protocol::LessonDraft;
+use folklore_recall::Candidate;
+use folklore_run_log::{CaseSource, Inquiry};
+use folklore_scripts::routine::call_name;
 use folklore_store::{
     example::agent::may_be_same,
     lesson_class::{Classified, LessonMark},
 };
 
 use super::KnownLessons;
-use crate::{
-    learning::{
-        run_log::source::{CaseSource, Inquiry},
-        writer::{input::JobInput, reflection::KnownRoutine},
-    },
-    privacy::sanitize::redacted,
-    recall::Candidate,
-    scripts::routine::call_name,
-};
+use crate::{input::JobInput, reflection::KnownRoutine};
 
 impl KnownLessons {
     pub fn note_routines(&self, input: &mut JobInput) {

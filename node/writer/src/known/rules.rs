@@ -5,8 +5,12 @@ use std::{
     collections::{BTreeMap, BTreeSet},
 };
 
+use folklore_banks::Shards;
 use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, LessonId, duties::MIN_FAN_IN};
+use folklore_recall::{Candidate, Recipients, are_both_restored, is_removal, may_be_persons_word, were_compared};
+use folklore_run_log::{CaseSource, Inquiry};
+use folklore_scope::PLACED_TAG;
 use folklore_store::{
     lesson_class::{Classified, LessonMark},
     phrases::Haystack,
@@ -14,22 +18,9 @@ use folklore_store::{
 
 use super::KnownLessons;
 use crate::{
-    banks::shards::Shards,
-    learning::{
-        run_log::source::{CaseSource, Inquiry},
-        writer::{
-            input::JobInput,
-            rewrites::is_same_rule,
-            terms::{Frequencies, Terms},
-        },
-    },
-    recall::{
-        Candidate, Recipients,
-        results::may_be_persons_word,
-        retraction::is_removal,
-        rules::{are_both_restored, were_compared},
-    },
-    scope::PLACED_TAG,
+    input::JobInput,
+    rewrites::is_same_rule,
+    terms::{Frequencies, Terms},
 };
 
 /// The latest replaced rules of a project among which this node's own are looked for.

@@ -1,14 +1,12 @@
 //! Finds production's rules for the writer of another environment, whose agents get them too.
 
+use folklore_recall::Candidate;
 use folklore_store::lesson_class::Classified;
 
 use super::KnownLessons;
 use crate::{
-    learning::writer::{
-        input::JobInput,
-        reflection::{KnownLesson, Replaceable},
-    },
-    recall::Candidate,
+    input::JobInput,
+    reflection::{KnownLesson, Replaceable},
 };
 
 const MAX_SHARED_RULES: usize = 64;

@@ -3,14 +3,12 @@
 use std::collections::BTreeMap;
 
 use folklore_protocol::LessonId;
+use folklore_recall::{Candidate, track_of};
+use folklore_scope::Place;
 use folklore_store::{example::agent::may_be_same, lesson_class::Classified};
 
 use super::Pair;
-use crate::{
-    learning::writer::reflection::ROUTINES_BYTES,
-    recall::{Candidate, rules::track_of},
-    scope::Place,
-};
+use crate::reflection::ROUTINES_BYTES;
 
 /// What one call merges. The lessons must all fit its prompt, and their successors its answer.
 const MAX_MERGED: usize = 18;

@@ -12,20 +12,17 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_api::{ApiError, ApiResult};
+use folklore_mistakes::{Mistakes, OpenComparison};
+use folklore_model_jobs::{Induction, InductionPlan, Priority, QuestionError, ask_directly};
+use folklore_pacing::{Pacer, timing};
 use folklore_protocol::BankId;
+use folklore_recall::SetDigest;
 use folklore_store::storage::bank::Store;
 use tokio::task::spawn_blocking;
 use tokio_util::sync::CancellationToken;
 
 use self::question::SameMistakes;
-use super::worker::{Induction, InductionPlan, Priority, QuestionError, ask_directly};
-use crate::{
-    activity::Pacer,
-    api::{ApiError, ApiResult},
-    mistakes::{Mistakes, OpenComparison},
-    recall::mistake_records::SetDigest,
-    timing,
-};
 
 /// A round reads the whole journal, and nothing waits for a join.
 const ROUND_INTERVAL: Duration = Duration::from_secs(10);
@@ -40,7 +37,7 @@ const MAX_DOUBLINGS: u32 = 6;
 /// After this many unusable answers the names stay apart, until the writer or a later comparison joins them.
 const MAX_UNUSABLE_ANSWERS: u32 = 2;
 
-pub(crate) struct MistakeJoins {
+pub struct MistakeJoins {
     pub mistakes: Mistakes,
     pub store: Store,
     pub induction: Arc<Induction>,

@@ -1,13 +1,10 @@
 //! The prompt that asks which names are one mistake, and its answer.
 
+use folklore_model_jobs::{answer, schema::object};
 use folklore_models::chat::{Prompt, Schemas};
+use folklore_recall::MistakeId;
 use serde::Deserialize;
 use serde_json::json;
-
-use crate::{
-    learning::induction::{answer, schema::object},
-    mistakes::MistakeId,
-};
 
 const INSTRUCTIONS: &str = include_str!("prompt.txt");
 const HEADING: &str = "NAMES OF MISTAKES\n";

@@ -2,18 +2,13 @@
 
 use std::{cmp::Reverse, fs, path::PathBuf};
 
-use folklore_store::storage::jobs::Settings;
+use folklore_api::ApiResult;
+use folklore_config::private_files as files;
+use folklore_model_jobs::InductionPlan;
+use folklore_store::{integrity, storage::jobs::Settings};
 
 use super::Queue;
-use crate::{
-    api::ApiResult,
-    config::private_files as files,
-    integrity,
-    learning::{
-        worker::InductionPlan,
-        writer::{case::CapturedRun, input::JobInput, short_hash},
-    },
-};
+use crate::{case::CapturedRun, input::JobInput, lesson_writer::short_hash};
 
 /// The directory in a home.
 const DIR: &str = "episodes/digests/overflow";
@@ -32,7 +27,7 @@ impl Queue {
         Ok(true)
     }
 
-    pub(in crate::learning::writer) fn remove_overflow(&self, conversation: &CapturedRun) -> ApiResult<()> {
+    pub(crate) fn remove_overflow(&self, conversation: &CapturedRun) -> ApiResult<()> {
         files::remove(&self.overflow_path(conversation))?;
         Ok(())
     }
@@ -53,7 +48,7 @@ impl Queue {
     }
 
     /// Queues the oldest of those runs, as far as there is room.
-    pub fn queue_overflow(&self, plan: &InductionPlan) -> ApiResult<()> {
+    pub(crate) fn queue_overflow(&self, plan: &InductionPlan) -> ApiResult<()> {
         let mut paths: Vec<_> = self.overflow_names()?.iter().map(|name| self.home.join(DIR).join(name)).collect();
         paths.sort_by_cached_key(|path| Reverse(fs::metadata(path).ok().map(|file| files::age(&file))));
         for path in paths.iter().take(MAX_QUEUED_AT_ONCE) {

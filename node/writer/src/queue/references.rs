@@ -4,26 +4,19 @@
 
 use std::{collections::BTreeMap, fs, path::Path};
 
+use folklore_api::{ApiError, ApiResult, ErrorCode};
+use folklore_config::private_files::{self as files, FileError};
+use folklore_ingest::SourceId;
+use folklore_run_log::{CaseSource, CaseSteps, StoredCase};
+use folklore_store::integrity;
 use serde::{Deserialize, Serialize};
 
 use super::{Queue, conversation_in};
-use crate::{
-    api::{ApiError, ApiResult, ErrorCode},
-    config::private_files::{self as files, FileError},
-    integrity,
-    learning::{
-        ingest::SourceId,
-        run_log::{
-            case::{CaseSteps, StoredCase},
-            source::CaseSource,
-        },
-        writer::{input::JobInput, short_hash},
-    },
-};
+use crate::{input::JobInput, lesson_writer::short_hash};
 
 /// Names one grade of a case that the evidence keeps.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::learning::writer) struct Reference {
+pub(crate) struct Reference {
     /// The id of its file in the run log.
     pub log: String,
     pub source: SourceId,
@@ -57,7 +50,7 @@ impl Queue {
         }
     }
 
-    pub(in crate::learning::writer) fn read(&self, id: &str) -> ApiResult<JobInput> {
+    pub(crate) fn read(&self, id: &str) -> ApiResult<JobInput> {
         read_twice(|| match InputFile::read(&self.path(id))? {
             InputFile::Whole(input) => Ok(Some(*input)),
             file => self.case_in(file)?.map_or(Ok(None), |case| self.cases.load(case)),
@@ -65,7 +58,7 @@ impl Queue {
     }
 
     /// Like [`Self::read`], but does not read the run's steps.
-    pub(in crate::learning::writer) fn outline(&self, id: &str) -> ApiResult<StoredCase> {
+    pub(crate) fn outline(&self, id: &str) -> ApiResult<StoredCase> {
         read_twice(|| self.case_in(InputFile::read(&self.path(id))?))
     }
 
@@ -82,7 +75,7 @@ impl Queue {
     }
 
     /// Durably moves these cases into the jobs that refer to them, because the evidence is about to let them go.
-    pub(in crate::learning::writer) fn hand_over(&self, runs: &KeptRuns<'_>) -> ApiResult<()> {
+    pub(crate) fn hand_over(&self, runs: &KeptRuns<'_>) -> ApiResult<()> {
         for id in self.ids_referring_to(runs) {
             // The job of a damaged case says so when it starts.
             if let Ok(case) = self.outline(&id) {
@@ -93,13 +86,13 @@ impl Queue {
     }
 
     /// Durably gives the jobs of a conversation their own steps.
-    pub(in crate::learning::writer) fn detach_from_conversation(&self, conversation: &str) -> ApiResult<()> {
+    pub(crate) fn detach_from_conversation(&self, conversation: &str) -> ApiResult<()> {
         let name = short_hash(conversation);
         self.detach(|id| conversation_in(id) == name, |_| true)
     }
 
     /// Like [`Self::detach_from_conversation`], for the sources that `is_leaving`.
-    pub(in crate::learning::writer) fn detach_from(&self, is_leaving: impl Fn(&CaseSource) -> bool) -> ApiResult<()> {
+    pub(crate) fn detach_from(&self, is_leaving: impl Fn(&CaseSource) -> bool) -> ApiResult<()> {
         self.detach(|_| true, is_leaving)
     }
 
@@ -115,7 +108,7 @@ impl Queue {
         Ok(())
     }
 
-    pub(in crate::learning::writer) fn drop_jobs_referring_to(&self, runs: &KeptRuns<'_>) -> ApiResult<()> {
+    pub(crate) fn drop_jobs_referring_to(&self, runs: &KeptRuns<'_>) -> ApiResult<()> {
         let ids = self.ids_referring_to(runs);
         if ids.is_empty() { Ok(()) } else { self.drop_inputs(|id| ids.iter().any(|it| it == id)).map(drop) }
     }

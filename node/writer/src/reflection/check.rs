@@ -2,8 +2,15 @@
 
 use std::{collections::BTreeMap, sync::LazyLock};
 
+use folklore_api::single_spaced;
+use folklore_formats::brief;
+use folklore_model_jobs::{QUOTE, Voice, answer, shortened};
 use folklore_models::chat::Prompt;
+use folklore_privacy::{WordJudgement, placeholder};
 use folklore_protocol::{MAX_CONTENT_BYTES, MAX_TITLE_BYTES, canonical::shorten};
+use folklore_recall::triggers::reflected_phrases;
+use folklore_run_log::Inquiry;
+use folklore_scope::{Os, PathPattern, StatedScope, split_patterns};
 use regex::Regex;
 use serde::Deserialize;
 use serde_json::Value;
@@ -13,18 +20,7 @@ use super::{
     Replaceable,
     findings::{Accepted, Findings, StatedFindings},
 };
-use crate::{
-    api::text::single_spaced,
-    learning::{
-        induction::answer,
-        render::{QUOTE, Voice, shortened},
-        run_log::source::Inquiry,
-        writer::input::JobInput,
-    },
-    privacy::sanitize::{WordJudgement, brief, placeholder},
-    recall::triggers::reflected_phrases,
-    scope::{Os, PathPattern, StatedScope, split_patterns},
-};
+use crate::input::JobInput;
 
 /// The letters and digits without which a quotation proves nothing.
 const MIN_QUOTE_CHARS: usize = 6;
@@ -175,7 +171,7 @@ pub(crate) struct Checker<'a> {
 }
 
 impl Reflection {
-    pub fn check(&self, answer: &str) -> Checked {
+    pub(crate) fn check(&self, answer: &str) -> Checked {
         let RawAnswer { operations, lists } = match answer::read(answer, "operations") {
             Ok(answer) => answer,
             Err(problem) => {

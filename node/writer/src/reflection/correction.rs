@@ -1,8 +1,8 @@
 //! What a person has changed in a part of a playbook. The writer sees only the result, and may not undo it elsewhere.
 
+use folklore_ingest::lines;
 use folklore_protocol::Lesson;
-
-use crate::learning::lines;
+use folklore_recall::line_body;
 
 /// A shorter word says nothing about a line's subject.
 const MIN_SUBJECT_CHARS: usize = 4;
@@ -48,7 +48,7 @@ impl Correction {
         let left = lines::words(&self.text);
         let brings_back = |old: &String| {
             let (kept, gone): (Vec<_>, Vec<_>) =
-                lines::words(lines::body(old)).into_iter().partition(|word| left.contains(word));
+                lines::words(line_body(old)).into_iter().partition(|word| left.contains(word));
             let shares_subject = kept.iter().any(|it| it.chars().count() >= MIN_SUBJECT_CHARS && words.contains(it));
             shares_subject && !gone.is_empty() && gone.iter().all(|word| words.contains(word))
         };

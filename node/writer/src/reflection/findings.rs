@@ -10,13 +10,13 @@ mod prompt;
 mod reading;
 mod runs;
 
+use folklore_ingest::SourceId;
 use folklore_protocol::LessonId;
 
 pub(crate) use self::{
     reading::{Accepted, StatedFindings},
     runs::RunRef,
 };
-use crate::learning::source_id::SourceId;
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Findings {

@@ -1,7 +1,9 @@
 //! The instructions that any mode may need, from the files in `prompts/`.
 
+use folklore_privacy::is_local_work;
+
 use super::Reflection;
-use crate::{learning::writer::job_context::TaskWording, privacy::sanitize::is_local_work};
+use crate::job_context::TaskWording;
 
 pub(crate) const PASSED: &str = prompt!("passed");
 pub(crate) const RECOVERED: &str = prompt!("recovered");
@@ -40,7 +42,7 @@ impl Reflection {
     }
 
     /// The instructions that follow the runs. A mode gives those about its runs and those about the lessons.
-    pub fn question(&self, about_runs: Vec<&str>, about_lessons: Vec<&str>) -> String {
+    pub(crate) fn question(&self, about_runs: Vec<&str>, about_lessons: Vec<&str>) -> String {
         let input = &self.input;
         let mut parts = about_runs;
         let correction = input.grade.correction.as_ref();

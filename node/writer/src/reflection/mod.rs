@@ -3,12 +3,12 @@
 
 mod check;
 mod correction;
-pub(super) mod findings;
+pub(crate) mod findings;
 mod instructions;
-mod prompt;
-pub(super) mod removed;
-pub(super) mod runs;
-pub(super) mod schema;
+pub(crate) mod prompt;
+pub(crate) mod removed;
+pub(crate) mod runs;
+pub(crate) mod schema;
 
 use std::{
     borrow::Cow,
@@ -16,11 +16,15 @@ use std::{
     time::Instant,
 };
 
+use folklore_api::ReportVerdict;
+use folklore_privacy::{WordJudgement, routine};
 use folklore_protocol::LessonId;
+use folklore_run_log::{CaseSource, Inquiry};
+use folklore_scope::{Place, StatedScope};
 use serde::Deserialize;
 
 use self::findings::{Findings, Hold};
-pub(super) use self::{
+pub(crate) use self::{
     check::{Action, Change, Checked, Checker, Checks, NOT_DISPUTABLE, NOT_RETIRABLE, quotations, writes_routine},
     instructions::{PASSED, RECOVERED, REVISION},
     prompt::{INSTRUCTIONS_BYTES, LESSONS_BYTES, Prompts, ROUTINES_BYTES, Sections},
@@ -28,12 +32,6 @@ pub(super) use self::{
 };
 pub(crate) use self::{correction::Correction, prompt::prompt_view, removed::RemovedRule};
 use super::{input::JobInput, job_context::ShownRun};
-use crate::{
-    api::ReportVerdict,
-    learning::run_log::source::{CaseSource, Inquiry},
-    privacy::sanitize::{WordJudgement, routine},
-    scope::{Place, StatedScope},
-};
 
 /// The length of a quotation, and of a lesson's task.
 const MAX_PASSAGE_CHARS: usize = 600;
@@ -47,16 +45,16 @@ const REPORT_LISTS: [(&str, ReportVerdict); 3] =
 
 /// What a model reflects on.
 #[derive(Clone)]
-pub(crate) struct Reflection {
-    pub(super) prompts: &'static dyn Prompts,
-    pub(super) checks: &'static dyn Checks,
-    pub input: JobInput,
+pub struct Reflection {
+    pub(crate) prompts: &'static dyn Prompts,
+    pub(crate) checks: &'static dyn Checks,
+    pub(crate) input: JobInput,
     /// The most relevant first.
-    pub known: Vec<KnownLesson>,
+    pub(crate) known: Vec<KnownLesson>,
     /// The most relevant first.
-    pub removed: Vec<RemovedRule>,
+    pub(crate) removed: Vec<RemovedRule>,
     /// When its runs and lessons were read.
-    pub loaded_at: Instant,
+    pub(crate) loaded_at: Instant,
 }
 
 /// A model's answer, with what the model was shown.
@@ -114,7 +112,7 @@ pub(crate) struct KnownLesson {
     pub place: Place,
     /// How the prompt names its place. Empty unless its mode shows places.
     pub place_label: String,
-    /// See [`USUAL_HOST_TAG`](crate::scope::USUAL_HOST_TAG).
+    /// See `USUAL_HOST_TAG`.
     pub is_usual_host: bool,
     /// How often in a row its sites have undone each other's change.
     pub reversals: u32,

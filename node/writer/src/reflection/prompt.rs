@@ -1,18 +1,15 @@
 //! Lays out a reflection's prompt. A mode says which runs it has, and how much of each.
 
+use folklore_api::{Ask, PromptView};
+use folklore_model_jobs::{
+    DETAILS, Detail, InductionPlan, PASSED_DETAIL, PromptBudget, WHOLE, corrected_details, quoted, shortened,
+};
 use folklore_models::chat::Prompt;
 use folklore_protocol::Outcome;
+use folklore_run_log::Inquiry;
 
 use super::{KnownLesson, Reflection, Replaceable, removed, runs};
-use crate::{
-    api::{Ask, PromptView},
-    learning::{
-        render::{DETAILS, Detail, PASSED_DETAIL, PromptBudget, WHOLE, corrected_details, quoted, shortened},
-        run_log::source::Inquiry,
-        worker::InductionPlan,
-        writer::input::JobInput,
-    },
-};
+use crate::input::JobInput;
 
 /// The room for the instruction files or the system prompt. A mode may give them what its runs leave.
 pub(crate) const INSTRUCTIONS_BYTES: usize = 6_000;
@@ -56,7 +53,7 @@ impl Reflection {
     }
 
     /// The details to try for the job's own run, each with its level among [`DETAILS`].
-    pub fn details(&self) -> Vec<(usize, Detail)> {
+    pub(crate) fn details(&self) -> Vec<(usize, Detail)> {
         let input = &self.input;
         // The cause of a failure may be anywhere in an output, and a task without calls has nothing but its text.
         let is_pass_with_calls = input.grade.outcome == Outcome::Success && input.transcript.has_calls();
@@ -76,7 +73,7 @@ impl Reflection {
     /// only its tokens count. `render` gets a detail, and the room for the instructions.
     ///
     /// Returns the prompt with these two values. `removed_bytes` is the room for the removed rules.
-    pub fn shrink(
+    pub(crate) fn shrink(
         &mut self,
         details: Vec<(usize, Detail)>,
         budget: PromptBudget,
@@ -99,7 +96,7 @@ impl Reflection {
     }
 
     /// Hides the lessons beyond their room, which `divisor` reduces.
-    pub fn limit_lessons(&mut self, divisor: usize) {
+    pub(crate) fn limit_lessons(&mut self, divisor: usize) {
         let count = self.known.len().div_ceil(divisor);
         let mut text_room = LESSONS_BYTES / divisor;
         let mut routines_room = ROUTINES_BYTES / divisor;
@@ -128,7 +125,7 @@ impl Reflection {
         }
     }
 
-    pub fn assemble(&self, sections: Sections) -> Prompt {
+    pub(crate) fn assemble(&self, sections: Sections) -> Prompt {
         let mut user = String::new();
         let instructions = shortened(&self.input.source.instructions, sections.instructions_bytes);
         if !instructions.is_empty() {
@@ -199,7 +196,7 @@ impl Reflection {
 }
 
 /// A prompt as a dry run shows it.
-pub(crate) fn prompt_view(prompt: &Prompt, plan: &InductionPlan) -> PromptView {
+pub fn prompt_view(prompt: &Prompt, plan: &InductionPlan) -> PromptView {
     let prompt = prompt.outgoing();
     PromptView {
         ask: Ask::Lessons,

@@ -1,11 +1,9 @@
 //! Shows the writer the rules that people have removed or rejected, within a share of its prompt.
 
+use folklore_model_jobs::{WHOLE, quoted, shortened};
 use folklore_protocol::LessonId;
 
-use crate::learning::{
-    render::{WHOLE, quoted, shortened},
-    writer::{input::JobInput, job_context::ShownRun},
-};
+use crate::{input::JobInput, job_context::ShownRun};
 
 /// The most room for their texts and reasons.
 pub(crate) const MAX_BYTES: usize = 6_000;

@@ -1,13 +1,11 @@
 //! Shows the writer runs with their grades.
 
+use folklore_model_jobs::{Detail, MIN_SHARED_BYTES, Section, Voice, WHOLE, corrected_details, quoted, shortened};
 use folklore_protocol::Outcome;
+use folklore_run_log::Correction;
 use folklore_store::run::MAX_REASON_BYTES;
 
-use crate::learning::{
-    render::{Detail, MIN_SHARED_BYTES, Section, Voice, WHOLE, corrected_details, quoted, shortened},
-    run_log::grade::Correction,
-    writer::{input::JobInput, job_context::ShownRun},
-};
+use crate::{input::JobInput, job_context::ShownRun};
 
 /// The only run of a prompt.
 pub(crate) fn render_one(run: &ShownRun, detail: &Detail, shows_reason: bool) -> String {

@@ -1,13 +1,12 @@
 //! What the writer's answer may hold, and its JSON schema.
 
+use folklore_model_jobs::schema::object;
 use folklore_models::chat::Schemas;
+use folklore_recall::triggers::MAX_REFLECTED_PHRASES;
 use serde_json::{Value, json};
 
 use super::{MAX_PASSAGE_CHARS, REPORT_LISTS, Reflection};
-use crate::{
-    learning::{induction::schema::object, writer::job_context::TaskWording},
-    recall::triggers::MAX_REFLECTED_PHRASES,
-};
+use crate::job_context::TaskWording;
 
 /// The sizes of one answer. A mode's prompt states the same numbers.
 pub(crate) struct Limits {
@@ -50,7 +49,7 @@ impl AnswerForm {
 }
 
 impl Reflection {
-    pub fn form(&self) -> AnswerForm {
+    pub(crate) fn form(&self) -> AnswerForm {
         self.checks.form(&self.input)
     }
 
@@ -61,7 +60,7 @@ impl Reflection {
         self.form().limits.operations + input.job.earlier_lessons.len() + further
     }
 
-    pub fn schemas(&self) -> Schemas {
+    pub(crate) fn schemas(&self) -> Schemas {
         let mut fields = self.findings_schema();
         fields.push(("operations", json!({"type": "array", "items": self.operation_schema()})));
         if self.asks_for_report() {

@@ -1,17 +1,15 @@
 //! Estimates the model calls that reflection on scanned conversations would make.
 
+use folklore_config::induction::DEFAULT_PROMPT_BYTES;
+use folklore_privacy::{BankUse, RunPolicy};
 use folklore_store::run::Run;
 use serde::Serialize;
 
-use crate::{
-    config::induction::DEFAULT_PROMPT_BYTES,
-    learning::writer::{estimated_tokens, is_trivial, transcript_of},
-    privacy::run_policy::{BankUse, RunPolicy},
-};
+use crate::{case::transcript_of, estimated_tokens, interest::is_trivial};
 
 /// What reflection is estimated to use.
 #[derive(Clone, Copy, Default, Serialize)]
-pub(crate) struct Cost {
+pub struct Cost {
     pub calls: u64,
     /// The tokens of the prompts.
     pub tokens: u64,

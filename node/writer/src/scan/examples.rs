@@ -2,19 +2,13 @@
 
 use std::path::PathBuf;
 
+use folklore_api::ErrorExample;
 use folklore_fixes::{Cause, ToolKind};
+use folklore_privacy::{redact_step, without_markers};
+use folklore_stats::{example_of, tool_name, with_command, with_fix};
 use folklore_store::run::{Step, clean};
+use folklore_workspace::touches_excluded_folder;
 use serde_json::Value;
-
-use crate::{
-    api::ErrorExample,
-    privacy::sanitize::{redact_step, without_markers},
-    stats::errors::{
-        example::{example_of, with_command, with_fix},
-        tool_name,
-    },
-    workspace::project::touches_excluded_folder,
-};
 
 /// An example, and where it comes from.
 #[derive(Clone)]

@@ -5,17 +5,15 @@ use std::collections::HashMap;
 use folklore_fixes::{
     Analysis, Cause, CauseKind, Dismissal, EPISODE_STEPS, EpisodeEnd, EpisodeTracker, ToolKind, same_goal,
 };
+use folklore_privacy::{redacted, strip_injected, without_markers};
+use folklore_stats::independent;
 use folklore_store::run::{Step, one_line};
+use folklore_workspace::fingerprint;
 use serde::Serialize;
 
 use super::{
     cost::Cost,
     examples::{Example, Examples, masked},
-};
-use crate::{
-    privacy::sanitize::{redacted, strip_injected, without_markers},
-    stats::errors::independent,
-    workspace::coding_agents::fingerprint,
 };
 
 /// Further distinct errors of a file or a project are not counted.
@@ -23,7 +21,7 @@ pub(super) const MAX_ERRORS: usize = 16_384;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Kind {
+pub enum Kind {
     Pitfall,
     LintRule,
     /// A compiler or a program rejected the task's own code.

@@ -3,11 +3,11 @@
 //! A first pass surveys each file, which settles its project and which sessions repeat others. A second pass reads the
 //! runs of the files that are not mere copies. Both run in parallel, and keep only hashes and counts.
 
-mod cost;
+pub(crate) mod cost;
 mod examples;
 mod failures;
-mod projects;
-mod totals;
+pub(crate) mod projects;
+pub(crate) mod totals;
 
 use std::{
     cmp::Reverse,
@@ -16,18 +16,16 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_api::{Skipped, TimeMs};
+use folklore_config::private_files;
 use folklore_formats::{FileError, Found, Item, ReadOptions};
+use folklore_privacy::redacted;
 use folklore_store::run::RunStatus;
+use folklore_workspace::{Survey, fingerprint};
 use rayon::prelude::*;
 
-pub(crate) use self::{cost::Cost, projects::ScannedProject, totals::RecurringError};
+pub(crate) use self::{cost::Cost, projects::ScannedProject};
 use self::{examples::Examples, failures::FileFailures};
-use crate::{
-    api::{Skipped, TimeMs},
-    config::private_files,
-    privacy::sanitize::redacted,
-    workspace::coding_agents::{Survey, fingerprint},
-};
 
 /// Each thread may hold a session of 32 MiB.
 const MAX_THREADS: usize = 4;
@@ -36,7 +34,7 @@ const BATCH_FILES: usize = 64;
 
 /// Which transcripts count, and for which project.
 #[derive(Default)]
-pub(crate) struct ScanOptions {
+pub struct ScanOptions {
     /// Only sessions that started in or below this folder.
     pub within: Option<PathBuf>,
     /// Counts all sessions for the project of this folder.
@@ -44,7 +42,7 @@ pub(crate) struct ScanOptions {
 }
 
 #[derive(Default)]
-pub(crate) struct Scan {
+pub struct Scan {
     /// The transcripts that were read, or are copies of those.
     pub transcripts: u64,
     pub bytes: u64,
@@ -72,7 +70,7 @@ struct Contents {
 }
 
 /// `progress` gets the bytes that have been dealt with since its last call. They add up to twice the files' size.
-pub(crate) fn scan(files: Vec<Found>, options: &ScanOptions, progress: &(dyn Fn(u64) + Sync)) -> Scan {
+pub fn scan(files: Vec<Found>, options: &ScanOptions, progress: &(dyn Fn(u64) + Sync)) -> Scan {
     let threads = std::thread::available_parallelism().map_or(1, usize::from).min(MAX_THREADS);
     let run = || {
         let mut scan = Scan::default();
@@ -86,7 +84,7 @@ pub(crate) fn scan(files: Vec<Found>, options: &ScanOptions, progress: &(dyn Fn(
     }
 }
 
-pub(crate) fn size(file: &Found) -> u64 {
+pub fn size(file: &Found) -> u64 {
     file.path.metadata().map_or(0, |metadata| metadata.len())
 }
 

@@ -9,8 +9,9 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_workspace::{Project, Survey};
+
 use super::totals::ProjectTotals;
-use crate::workspace::{coding_agents::Survey, project::Project};
 
 /// Two missing folders are joined if they share this many file names, and at least one in `SHARED_PART`.
 const MIN_SHARED_FILES: usize = 3;
@@ -19,7 +20,7 @@ const SHARED_PART: usize = 5;
 const MIN_PROJECT_COMPONENTS: usize = 4;
 
 #[derive(Default)]
-pub(crate) struct ScannedProject {
+pub struct ScannedProject {
     /// `None` for the transcripts that name no folder.
     pub project: Option<Project>,
     /// Whether the project's folder is not on this machine.

@@ -6,16 +6,16 @@ use std::{
     collections::{BTreeMap, BTreeSet, HashMap, HashSet},
 };
 
+use folklore_api::{KnownFix, MAX_SCANNED_SESSIONS, MAX_TOP_ERRORS, ScannedConversation, ScannedError, TimeMs};
 use serde::Serialize;
 
 use super::{
     cost::Cost,
     failures::{Description, FileFailures, Kind, MAX_ERRORS},
 };
-use crate::api::{KnownFix, MAX_SCANNED_SESSIONS, MAX_TOP_ERRORS, ScannedConversation, ScannedError, TimeMs};
 
 #[derive(Default)]
-pub(crate) struct ProjectTotals {
+pub struct ProjectTotals {
     /// The sessions of each conversation.
     conversations: HashMap<u64, BTreeSet<String>>,
     pub calls: u64,
@@ -48,7 +48,7 @@ impl ErrorTotal {
 
 /// An error that occurred more than once.
 #[derive(Serialize)]
-pub(crate) struct RecurringError {
+pub struct RecurringError {
     /// Without the paths, numbers and names that differ between occurrences.
     pub error: String,
     /// One occurrence, as the tool printed it.

@@ -2,26 +2,20 @@
 
 use std::collections::BTreeSet;
 
+use folklore_api::ApiResult;
+use folklore_ingest::{KeptQuestion, SourceId, WaitingLesson};
 use folklore_protocol::LessonId;
+use folklore_recall::line_body;
 
 use crate::{
-    api::ApiResult,
-    learning::{
-        ingest::WaitingLesson,
-        lines,
-        questions::KeptQuestion,
-        source_id::SourceId,
-        writer::{
-            LessonWriter,
-            feedback_context::{FeedbackContext, HeldText},
-            input::JobInput,
-            reflection::{Reflection, findings::RunRef},
-        },
-    },
+    LessonWriter,
+    feedback_context::{FeedbackContext, HeldText},
+    input::JobInput,
+    reflection::{Reflection, findings::RunRef},
 };
 
 impl LessonWriter {
-    pub(in crate::learning::writer) fn with_feedback_context(&self, mut shown: Reflection) -> ApiResult<Reflection> {
+    pub(crate) fn with_feedback_context(&self, mut shown: Reflection) -> ApiResult<Reflection> {
         let source = &shown.input.source;
         let mut context = FeedbackContext { questions: self.questions.all()?, ..FeedbackContext::default() };
         context.questions.retain(|it| it.bank == source.bank && source.gets_rule(&it.tags));
@@ -80,7 +74,7 @@ fn held_text(shown: &Reflection, waiting: &WaitingLesson) -> HeldText {
     if waiting.concern.is_none() {
         return HeldText { id: waiting.id(), lines: Vec::new() };
     }
-    let known = Vec::from_iter(shown.known.iter().flat_map(|known| known.content.lines()).map(lines::body));
-    let new = waiting.fields.content.lines().filter(|line| !known.contains(&lines::body(line)));
+    let known = Vec::from_iter(shown.known.iter().flat_map(|known| known.content.lines()).map(line_body));
+    let new = waiting.fields.content.lines().filter(|line| !known.contains(&line_body(line)));
     HeldText { id: waiting.id(), lines: new.map(String::from).collect() }
 }

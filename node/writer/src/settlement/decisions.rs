@@ -1,15 +1,11 @@
 //! Carries the operator's decisions over to the questions, and to the ledger of mistakes.
 
+use folklore_api::ApiResult;
+use folklore_ingest::{Answer, KeptQuestion};
+use folklore_mistakes::WriterResponse;
 use folklore_protocol::LessonId;
 
-use crate::{
-    api::ApiResult,
-    learning::{
-        questions::{Answer, KeptQuestion},
-        writer::LessonWriter,
-    },
-    mistakes::WriterResponse,
-};
+use crate::LessonWriter;
 
 const REFUSED: &str = "the operator has answered no";
 

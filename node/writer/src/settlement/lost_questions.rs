@@ -2,17 +2,12 @@
 //!
 //! A question and its drafts may have words of any run in their prompt, so they are deleted with any of those runs.
 
+use folklore_api::ApiResult;
+use folklore_ingest::{KeptQuestion, SourceId};
+use folklore_mistakes::{IneffectiveFeedback, WriterResponse};
 use folklore_protocol::BankId;
 
-use crate::{
-    api::ApiResult,
-    learning::{
-        questions::KeptQuestion,
-        source_id::SourceId,
-        writer::{LessonWriter, feedback_context::FeedbackContext},
-    },
-    mistakes::{IneffectiveFeedback, WriterResponse},
-};
+use crate::{LessonWriter, feedback_context::FeedbackContext};
 
 const LOST: &str = "its question was deleted before the answer, because a run or a lesson that the writer had read with it \
                     was erased or regraded; correct the run in new words to have it read again";
@@ -29,7 +24,7 @@ impl LessonWriter {
     }
 
     /// Deletes the questions that may have words of any of `sources`.
-    pub(in crate::learning::writer) fn erase_questions(&self, sources: &[SourceId]) -> ApiResult<()> {
+    pub(crate) fn erase_questions(&self, sources: &[SourceId]) -> ApiResult<()> {
         let is_unwanted = |question: &KeptQuestion| question.sources.iter().any(|source| sources.contains(source));
         for question in self.questions.all()?.iter().filter(|it| it.is_open() && is_unwanted(it)) {
             self.resolve(question, &WriterResponse::Nothing(LOST.into()))?;

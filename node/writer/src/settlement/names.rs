@@ -1,19 +1,16 @@
 //! Guards the name of a new mistake. It reaches every site and every later writer, as a lesson does.
 
+use folklore_api::ApiResult;
+use folklore_ingest::links;
+use folklore_mistakes::MistakeRef;
+use folklore_recall::{Danger, PLAYBOOK_TRACK};
+
 use crate::{
-    api::ApiResult,
-    learning::{
-        teaching::links,
-        writer::{
-            commit::Committer,
-            reflection::{
-                Answered, MASK, Note, Operation,
-                findings::{Backing, Finding, HoldReason, MistakeName},
-            },
-        },
+    commit::Committer,
+    reflection::{
+        Answered, MASK, Note, Operation,
+        findings::{Backing, Finding, HoldReason, MistakeName},
     },
-    mistakes::MistakeRef,
-    recall::{Danger, rules::PLAYBOOK_TRACK},
 };
 
 /// The mistake of the finding at `position`. If its name must not travel, the title of its fix stands in, provided that this may.

@@ -1,23 +1,17 @@
 //! Decides what one finding has come to, from what the commit has done with its fix.
 
+use folklore_api::ApiResult;
+use folklore_ingest::{Ingest, Topic, WaitingLesson, lines};
+use folklore_mistakes::WriterResponse;
 use folklore_protocol::LessonId;
 
 use super::wording;
 use crate::{
-    api::ApiResult,
-    learning::{
-        ingest::{Ingest, WaitingLesson},
-        lines,
-        questions::Topic,
-        writer::{
-            commit::Applied,
-            reflection::{
-                Answered, Note,
-                findings::{Backing, Finding, Hold, HoldReason, RunRef},
-            },
-        },
+    commit::Applied,
+    reflection::{
+        Answered, Note,
+        findings::{Backing, Finding, Hold, HoldReason, RunRef},
     },
-    mistakes::WriterResponse,
 };
 
 pub(super) struct Outcome {

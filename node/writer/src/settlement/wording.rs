@@ -1,11 +1,11 @@
 //! The questions that code asks where the writer has asked none.
 
-use crate::{
-    api::text::single_spaced,
-    learning::{
-        ingest::WaitingLesson, render::shortened, run_log::grade::Complaint, writer::reflection::findings::Finding,
-    },
-};
+use folklore_api::single_spaced;
+use folklore_ingest::WaitingLesson;
+use folklore_model_jobs::shortened;
+use folklore_run_log::Complaint;
+
+use crate::reflection::findings::Finding;
 
 const QUOTED_BYTES: usize = 400;
 

@@ -1,19 +1,15 @@
 //! Reads the feedback on a run of a list.
 
+use folklore_api::{ApiResult, Feedback, TimeMs};
+use folklore_privacy::redacted;
 use folklore_protocol::{Outcome, RunDigest};
+use folklore_recall::TrialRun;
+use folklore_run_log::open_recorded_run_id;
 use folklore_store::run::{one_line, shorten};
+use folklore_writer::{FeedbackOn, add_current_grade};
 
 use super::{listed::Listed, unless_unreadable};
-use crate::{
-    api::{ApiResult, Feedback, TimeMs},
-    learning::{
-        run_log::open_recorded_run_id,
-        writer::{FeedbackOn, add_current_grade},
-    },
-    memory::history::History,
-    privacy::sanitize::redacted,
-    recall::results::TrialRun,
-};
+use crate::history::History;
 
 /// The pieces of feedback that a list shows of one run.
 const MAX_LINES: usize = 3;

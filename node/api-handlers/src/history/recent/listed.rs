@@ -6,24 +6,18 @@ use std::{
     sync::Arc,
 };
 
+use folklore_api::{self as api, LessonUseKind, RunCost, RunOrder, RunSummary};
 use folklore_protocol::{LessonId, Outcome, RunDigest};
+use folklore_recall::Agents;
+use folklore_scope::environment;
+use folklore_stats::{EndedKind, EndedRun, LessonKey, RunFigures, Usage};
 use folklore_store::{
     example::agent::{is_work_tag, may_be_same},
     run::digest_hex,
     storage::runs::log::RunInfo,
 };
 
-use crate::{
-    api::{self, LessonUseKind, RunCost, RunOrder, RunSummary},
-    environment,
-    memory::history::search::Readable,
-    recall::agents::Agents,
-    stats::{
-        cost::RunFigures,
-        ended_runs::{EndedKind, EndedRun, LessonKey},
-        usage::Usage,
-    },
-};
+use crate::history::search::Readable;
 
 /// A run, and where it can be read.
 pub(super) enum Listed {

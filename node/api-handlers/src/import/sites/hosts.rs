@@ -13,8 +13,7 @@ use folklore_formats::{
     file_name,
     markdown::sites::{self, SiteNote},
 };
-
-use crate::scope::Host;
+use folklore_scope::Host;
 
 /// The hosts of one file. Each gets a copy of it.
 const MAX_HOSTS: usize = 8;
@@ -23,7 +22,7 @@ const NO_TOP_LEVEL_DOMAINS: [&str; 14] =
     ["bak", "draft", "en", "html", "js", "json", "md", "new", "notes", "old", "py", "ts", "txt", "yaml"];
 
 /// The hosts of an import's files.
-pub(in crate::memory::import) struct SiteHosts {
+pub(in crate::import) struct SiteHosts {
     files: BTreeMap<PathBuf, Vec<Host>>,
     /// The names of the files that the import has left out so far.
     pub without_host: Vec<String>,

@@ -5,20 +5,18 @@ use std::{
     slice,
 };
 
+use folklore_api::{self as api, ApiError, ApiResult, OtherBanks};
+use folklore_banks::local_bank;
+use folklore_privacy::{LessonSource, Readers};
 use folklore_protocol::{Lesson, LessonId};
+use folklore_recall::{Agents, Audience};
 use folklore_store::{example::agent::name_in, storage::bank::BankInfo};
+use folklore_workspace::project;
 
 use super::{
     Lessons,
     matching::{FileState, MatchedFile, Rules},
     text,
-};
-use crate::{
-    api::{self, ApiError, ApiResult, OtherBanks},
-    banks::engine::local_bank,
-    privacy::readers::{LessonSource, Readers},
-    recall::{Audience, agents::Agents},
-    workspace::project,
 };
 
 impl Lessons {

@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeSet, HashMap};
 
+use folklore_scope::Place;
+
 use super::text::line_of;
-use crate::scope::Place;
 
 /// The places of a project's versions.
 #[derive(Default)]

@@ -5,22 +5,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_api::{ApiError, ApiResult, RuleFile, RuleFolder, RuleText};
 use folklore_fixes::tags::Tags;
+use folklore_formats::brief;
 use folklore_protocol::{BankId, Lesson, LessonId};
+use folklore_recall::{kind_of_work::work_tags, proposal_tag};
+use folklore_scope::{PLACED_TAG, Place};
 use folklore_store::{
     example::agent::may_be_same,
     lesson_class::{Classified, LessonMark},
     storage::bank::BankInfo,
 };
+use folklore_workspace::project;
 
 use super::{Lessons, known_places::KnownPlaces, text};
-use crate::{
-    api::{ApiError, ApiResult, RuleFile, RuleFolder, RuleText},
-    privacy::sanitize::brief,
-    recall::{kind_of_work::work_tags, proposals::proposal_tag},
-    scope::{PLACED_TAG, Place},
-    workspace::project,
-};
 
 /// A project's lessons in one bank.
 pub(super) struct Rules<'a> {

@@ -1,13 +1,11 @@
 //! The line `place:` of a rule's file: `host NAME`, `tools NAME, NAME`, or `agent`.
 
+use folklore_api::{ApiError, ApiResult, RuleFile};
+use folklore_formats::brief;
 use folklore_protocol::Lesson;
+use folklore_scope::{Host, Place};
 
 use super::{matching::Rules, text::place_line};
-use crate::{
-    api::{ApiError, ApiResult, RuleFile},
-    privacy::sanitize::brief,
-    scope::{Host, Place},
-};
 
 const AGENT: &str = "agent";
 

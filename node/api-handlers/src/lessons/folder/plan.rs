@@ -2,29 +2,27 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_api::{self as api, ApiError, ApiResult, ErrorCode, FileAction, RemovalEffect, RuleFile, RuleText, Span};
 use folklore_fixes::tags::FACT;
 use folklore_formats::dropped_characters;
+use folklore_ingest::{Replaced, Stated, SuccessorLesson, rewording};
+use folklore_privacy::Redactions;
 use folklore_protocol::{Claim, Evidence, Lesson, LessonDraft, LessonId, MAX_TAGS};
+use folklore_recall::{compact, kind_of_work::work_tags};
+use folklore_run_lifecycle::{PLAYBOOK_BUDGET, RUN_BUDGET};
+use folklore_scope::Place;
 use folklore_store::{
     example::agent::{is_work_tag, may_be_same},
     lesson_class::{Classified, LessonMark},
 };
+use folklore_workspace::project;
 
 use super::{
     REMOVAL_REASON,
     matching::{FileState, MatchedFile, Rules, has_readers_of_new, is_misplaced},
     text,
 };
-use crate::{
-    advisor::places::{PLAYBOOK_BUDGET, RUN_BUDGET},
-    api::{self, ApiError, ApiResult, ErrorCode, FileAction, RemovalEffect, RuleFile, RuleText, Span},
-    learning::teaching::{Replaced, Stated, SuccessorLesson, rewording},
-    memory::lessons::{removal::Target, teach::PERSON},
-    privacy::sanitize::Redactions,
-    recall::{compact, kind_of_work::work_tags},
-    scope::Place,
-    workspace::project,
-};
+use crate::lessons::{removal::Target, teach::PERSON};
 
 /// The refusals that one error lists.
 const MAX_REFUSALS: usize = 20;

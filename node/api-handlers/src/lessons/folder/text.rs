@@ -1,21 +1,18 @@
 //! Converts between a lesson and the part of it that a file has.
 
+use folklore_api::{ApiError, ApiResult, ExportedRule, RuleText};
 use folklore_fixes::tags::TRIGGERS;
+use folklore_privacy::redacted;
 use folklore_protocol::{
     Lesson, LessonDraft,
     canonical::{Lines, normalise},
 };
+use folklore_recall::{Agents, kind_of_work::work_tags, triggers};
+use folklore_scope::{self as scope, Place};
 use folklore_store::{lesson_class::Classified, phrases};
 
-use crate::{
-    api::{ApiError, ApiResult, ExportedRule, RuleText},
-    privacy::sanitize::redacted,
-    recall::{agents::Agents, kind_of_work::work_tags, triggers},
-    scope::{self, Place},
-};
-
 /// The text as it is stored, which may have what a file must not.
-pub(in crate::memory) fn unredacted(lesson: &LessonDraft) -> RuleText {
+pub(crate) fn unredacted(lesson: &LessonDraft) -> RuleText {
     RuleText {
         title: lesson.title.clone(),
         content: lesson.content.clone(),
@@ -27,7 +24,7 @@ pub(in crate::memory) fn unredacted(lesson: &LessonDraft) -> RuleText {
 }
 
 /// The text of a lesson's file.
-pub(in crate::memory) fn of(lesson: &LessonDraft) -> RuleText {
+pub(crate) fn of(lesson: &LessonDraft) -> RuleText {
     redact(&unredacted(lesson))
 }
 

@@ -2,21 +2,15 @@
 
 use std::cmp::Reverse;
 
+use folklore_api::{ApiResult, ListedRun, ListedRuns, Successor};
+use folklore_banks::{HandoverChain, MAX_FILTER_IDS, RunCopy, RunFilter, branch_id};
 use folklore_store::storage::runs::log::{RunError, RunInfo};
 
 use super::{
     Failover,
     search::{end_of, group_by_run},
 };
-use crate::{
-    api::{ApiResult, ListedRun, ListedRuns, Successor},
-    banks::{
-        handovers::{HandoverChain, branch_id},
-        run_copies::RunCopy,
-        run_questions::{MAX_FILTER_IDS, RunFilter},
-    },
-    memory::runs::to_summary,
-};
+use crate::runs::to_summary;
 
 const LIST_TIMEOUT_MS: u64 = 1_000;
 

@@ -3,7 +3,13 @@
 use std::{cmp::Reverse, collections::BTreeMap};
 
 use data_encoding::HEXLOWER;
+use folklore_api::{ApiError, ApiResult};
+use folklore_banks::{
+    End, HandoverChain, MAX_FILTER_IDS, RecordedBranch, RemoteCopies, RunCopy, RunFilter, await_first_sync,
+    find_remote, local_bank::is_local, stored_names::is_marked, wait,
+};
 use folklore_protocol::{AuthorId, BankId, attempts::TaskName};
+use folklore_scope::Environment;
 use folklore_store::{
     run::one_line,
     storage::{
@@ -13,24 +19,12 @@ use folklore_store::{
 };
 
 use super::{Failover, ended_error, stem};
-use crate::{
-    api::{ApiError, ApiResult},
-    banks::{
-        blocking::wait,
-        engine::local_bank::is_local,
-        handovers::{End, HandoverChain, RecordedBranch},
-        run_copies::{RemoteCopies, RunCopy, await_first_sync, find_remote},
-        run_questions::{MAX_FILTER_IDS, RunFilter},
-        stored_names::is_marked,
-    },
-    environment::Environment,
-    memory::runs::lookup::stored_task,
-};
+use crate::runs::lookup::stored_task;
 
 /// A survey takes this long only if a member has vanished and its neighbours have not noticed yet.
 const SEARCH_TIMEOUT_MS: u64 = 2_000;
 
-pub(in crate::memory::runs) enum Wanted<'a> {
+pub(in crate::runs) enum Wanted<'a> {
     /// A run's name, or the id of one of its branches.
     Named(&'a str),
     /// A task's text or key.
@@ -68,7 +62,7 @@ impl Wanted<'_> {
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(in crate::memory::runs) enum State {
+pub(in crate::runs) enum State {
     Resumable,
     /// Only copies from before this takeover can be reached.
     Unreachable(RecordedBranch),
@@ -77,7 +71,7 @@ pub(in crate::memory::runs) enum State {
 
 /// A run, with all its branches.
 #[derive(Debug)]
-pub(in crate::memory::runs) struct Found {
+pub(in crate::runs) struct Found {
     /// Describes the best copy.
     pub info: RunInfo,
     pub state: State,
@@ -224,7 +218,7 @@ pub(super) fn group_by_run(
 }
 
 #[derive(Debug, Default)]
-pub(in crate::memory::runs) struct Search {
+pub(in crate::runs) struct Search {
     pub runs: Vec<Found>,
     /// The banks of which some members could not be asked.
     pub silent: Vec<BankId>,
@@ -246,7 +240,7 @@ impl Search {
 
 impl Failover {
     /// Finds shared runs, here and at every member that can be reached.
-    pub(in crate::memory::runs) fn search(&self, wanted: &Wanted<'_>) -> ApiResult<Search> {
+    pub(in crate::runs) fn search(&self, wanted: &Wanted<'_>) -> ApiResult<Search> {
         let mut search = Search::default();
         for bank in self.private_banks() {
             if !matches!(wanted, Wanted::Key(only, _) if *only != bank.id) {
@@ -257,11 +251,7 @@ impl Failover {
     }
 
     /// Like [`Self::search`], without the runs of other environments.
-    pub(in crate::memory::runs) fn search_in(
-        &self,
-        environment: Environment,
-        wanted: &Wanted<'_>,
-    ) -> ApiResult<Search> {
+    pub(in crate::runs) fn search_in(&self, environment: Environment, wanted: &Wanted<'_>) -> ApiResult<Search> {
         let mut search = self.search(wanted)?;
         for found in std::mem::take(&mut search.runs) {
             let is_wanted = match self.environment_of(&found)? {

@@ -2,29 +2,27 @@
 
 use std::{sync::Arc, time::Duration};
 
+use folklore_api::{self as api, ApiResult, Empty};
+use folklore_banks::branch_id;
+use folklore_pacing::Pacer;
 use folklore_protocol::{BankId, Outcome};
+use folklore_sharing::{Erasure, ErasureLog, state_hash};
 use folklore_store::storage::runs::log::{EndOfRun, RunInfo};
 use tokio::task::spawn_blocking;
 use tokio_util::sync::CancellationToken;
 
 use super::{States, entries, is_deleted, lease_of, lock};
-use crate::{
-    activity::Pacer,
-    api::{self, ApiResult, Empty},
-    banks::handovers::branch_id,
-    memory::runs::failover::{Found, State, Wanted},
-    sharing::transfer::erasures::{Erasure, ErasureLog, state_hash},
-};
+use crate::runs::failover::{Found, State, Wanted};
 
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 const IDLE_SWEEP_INTERVAL: Duration = Duration::from_secs(3600);
 
 impl States {
-    pub fn delete(&self, request: &api::DeleteStateRequest) -> ApiResult<Empty> {
+    pub(crate) fn delete(&self, request: &api::DeleteStateRequest) -> ApiResult<Empty> {
         self.delete_in(self.bank(request.bank.as_deref())?.id, &request.key).map(|()| Empty {})
     }
 
-    pub(in crate::memory) fn delete_in(&self, bank: BankId, key: &str) -> ApiResult<()> {
+    pub(crate) fn delete_in(&self, bank: BankId, key: &str) -> ApiResult<()> {
         let _lock = lock(key)?;
         self.logged(state_hash(bank, key), || self.delete_branches(bank, key))
     }
@@ -48,7 +46,7 @@ impl States {
     }
 
     /// Deletes an open log or branch of this node, if one has that name or id and `may_erase` is no refusal.
-    pub fn drop_own(&self, name: &str, may_erase: &ApiResult<()>) -> ApiResult<Option<RunInfo>> {
+    pub(crate) fn drop_own(&self, name: &str, may_erase: &ApiResult<()>) -> ApiResult<Option<RunInfo>> {
         let Some(run) = self.own().find(|run| run.name == name || run.id.to_string() == name) else { return Ok(None) };
         may_erase.clone()?;
         let _lock = lock(&run.task_key)?;
@@ -78,7 +76,7 @@ impl States {
     }
 
     /// Erases the steps of a local branch, and has the neighbours erase their copies.
-    pub(in crate::memory) fn erase(&self, run: &RunInfo, outcome: Outcome) -> ApiResult<()> {
+    pub(crate) fn erase(&self, run: &RunInfo, outcome: Outcome) -> ApiResult<()> {
         let ending = EndOfRun { lease: lease_of(run), state: run.state, outcome, digest: run.state.0 };
         self.banks.store.discard_run(&ending, self.ingest.now_ms())?;
         self.deliveries.announce(&run.name)
@@ -96,7 +94,7 @@ impl States {
 
     /// Erases replaced branches, and the copies of ended runs, until `stop`.
     pub async fn maintain(self: Arc<Self>, stop: CancellationToken) {
-        let mut pacer = Pacer::new(crate::timing::interval(SWEEP_INTERVAL));
+        let mut pacer = Pacer::new(folklore_pacing::timing::interval(SWEEP_INTERVAL));
         while stop.run_until_cancelled(pacer.next_round(IDLE_SWEEP_INTERVAL)).await.is_some() {
             let states = self.clone();
             let stop = stop.clone();

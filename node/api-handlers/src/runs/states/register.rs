@@ -2,15 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use folklore_api::ApiResult;
+use folklore_banks::{End, Handover, RecordedBranch, Takeover};
 use folklore_protocol::{BankId, Outcome, run_log::RunKey};
 use folklore_store::storage::runs::log::RunId;
 
 use super::States;
-use crate::{
-    api::ApiResult,
-    banks::handovers::{End, Handover, RecordedBranch, Takeover},
-    memory::runs::{failover::recorded_name, run_id},
-};
+use crate::runs::{failover::recorded_name, run_id};
 
 impl States {
     /// The first branch is recorded as the takeover of a branch that never existed. Later takeovers inherit its name.

@@ -5,7 +5,7 @@ use std::{fs::File, io};
 use folklore_protocol::thread::{ItemId, ThreadItem};
 
 use super::{LogError, ThreadLog, open, parse_header};
-use crate::banks::threads::{
+use crate::threads::{
     Listing,
     loss::Loss,
     records::{self, COMMIT_BYTES, Kind, RecordPosition, Records},
@@ -35,7 +35,7 @@ impl ThreadLog {
     /// Reads and checks the whole file. A write that a crash has cut off is undone, and damaged items are dropped.
     ///
     /// `known` is a state that the file has had.
-    pub(in crate::banks::threads) fn load(mut self, known: Option<Listing>) -> Result<Self, LogError> {
+    pub(in crate::threads) fn load(mut self, known: Option<Listing>) -> Result<Self, LogError> {
         self.loss = Loss::read(&self.path)?;
         let (findings, exists) = match open(&self.path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => (Findings::default(), false),

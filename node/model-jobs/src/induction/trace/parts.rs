@@ -2,14 +2,14 @@
 
 use folklore_store::run::{Run, Step};
 
-use crate::learning::render::breaks::word_start;
+use crate::render::breaks::word_start;
 
 /// A smaller part shows too little of a method.
 const MIN_PART_BYTES: usize = 512;
 
 /// A position in the text of a trace's steps, and the size of the parts from there on.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct PartCursor {
+pub struct PartCursor {
     offset: usize,
     part_bytes: usize,
 }

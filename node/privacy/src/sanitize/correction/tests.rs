@@ -5,13 +5,13 @@ use std::sync::Arc;
 use folklore_protocol::{Evidence, LessonDraft, LessonKind};
 use folklore_store::run::Step;
 
-use crate::privacy::sanitize::{
+use crate::{
     Caller, Operator, PrivacyReason, PromptAndTools, Redactions, Strictness, Supplied, WordJudgement, mask_message,
     private_values_of,
 };
 
 #[derive(Clone, Copy)]
-pub(in crate::privacy::sanitize) struct Case<'a> {
+pub(in crate::sanitize) struct Case<'a> {
     pub strictness: Strictness,
     pub caller: Caller,
     pub prompt: &'a str,
@@ -25,7 +25,7 @@ pub(in crate::privacy::sanitize) struct Case<'a> {
     pub terms: &'a [&'a str],
 }
 
-pub(in crate::privacy::sanitize) const NEW_BANK: Case = Case {
+pub(in crate::sanitize) const NEW_BANK: Case = Case {
     strictness: Strictness::CorrectionWords,
     caller: Caller::Customer,
     prompt: "Help.",
@@ -190,7 +190,7 @@ const PLACES: [&str; 10] = [
 ];
 
 /// Asserts that a name goes from each of the places, as it is given and in lower case.
-pub(in crate::privacy::sanitize) fn assert_name_goes(case: Case, name: &str) {
+pub(in crate::sanitize) fn assert_name_goes(case: Case, name: &str) {
     for place in PLACES {
         for name in [name, &name.to_lowercase()] {
             Case { correction: &place.replace("NAME", name), ..case }.assert_loses(name);

@@ -8,7 +8,7 @@ use std::{collections::HashSet, ops::Range, sync::LazyLock};
 use regex::Regex;
 use unicode_segmentation::UnicodeSegmentation;
 
-use crate::privacy::sanitize::{
+use crate::sanitize::{
     judgement::WordJudgement,
     script::{is_caseless, is_stop_word},
     sentence::tokens,

@@ -9,7 +9,7 @@ use std::{
 };
 
 use super::{side::Side, word_key::key_of};
-use crate::privacy::sanitize::{
+use crate::sanitize::{
     script::{is_inflected, without_case},
     sentence::{Article, Case, MAX_NAME_WORDS, PERSONS, Sentence, Word},
     word_ranges::is_capitalised,

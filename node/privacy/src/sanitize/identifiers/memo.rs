@@ -5,7 +5,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use super::{run_words::Reader, shared::WordUses, side::Side};
-use crate::privacy::sanitize::{operator::Operator, sources::Sources};
+use crate::sanitize::{operator::Operator, sources::Sources};
 
 /// What some runs show, whatever the lesson.
 #[derive(Debug)]
@@ -18,7 +18,7 @@ pub(super) struct RunReading {
 
 /// The latest reading. Its copies share it.
 #[derive(Debug, Default, Clone)]
-pub(crate) struct RunMemo(Arc<Mutex<Option<Arc<RunReading>>>>);
+pub struct RunMemo(Arc<Mutex<Option<Arc<RunReading>>>>);
 
 impl RunMemo {
     pub(super) fn read(&self, sources: &Sources, operator: &Operator) -> Arc<RunReading> {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashMap, HashSet};
 
 use super::{MIN_TASKS, records::identifying_fields};
-use crate::privacy::sanitize::{fields::FieldKind, text::range_in, words::among};
+use crate::sanitize::{fields::FieldKind, text::range_in, words::among};
 
 /// What encloses a label in markup, in an accessibility tree and in a table.
 const DELIMITERS: [char; 8] = ['\n', '"', '\'', '[', ']', '<', '>', '|'];

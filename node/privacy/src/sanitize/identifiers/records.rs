@@ -5,7 +5,7 @@ use std::{borrow::Cow, sync::LazyLock};
 use regex::{Captures, Regex};
 
 use super::{MAX_ACRONYM_BYTES, MIN_DIGITS};
-use crate::privacy::sanitize::{
+use crate::sanitize::{
     codes::RECORDS,
     fields::{self, Field, FieldKind},
     script::is_caseless,
@@ -81,7 +81,7 @@ pub(super) fn with_unicode_decoded(text: &str) -> Cow<'_, str> {
 }
 
 /// In the order of the text.
-pub(in crate::privacy::sanitize) fn identifying_fields(text: &str) -> Vec<Field<'_>> {
+pub(in crate::sanitize) fn identifying_fields(text: &str) -> Vec<Field<'_>> {
     /// As in `"customer": {"id": 7, "name": "Ada"` and `Customer 'Ada' not found`.
     static OWNED: LazyLock<Regex> =
         LazyLock::new(|| pattern(r#"(\w+)(?:["']: ?\[?\s*\{[^{}]{0,80}?["']name["']: ?| )["']([^"'\n]+)["']"#));

@@ -14,7 +14,7 @@ use super::{
     side::Side,
     word_key::key_of,
 };
-use crate::privacy::sanitize::{
+use crate::sanitize::{
     calls::is_shell_command,
     codes::{is_named_code, is_own_id, is_record_id, is_teams_code},
     fields::{Field, FieldKind},

@@ -8,12 +8,12 @@ use std::{
     sync::LazyLock,
 };
 
+use folklore_scope::Host;
 use folklore_store::run::Step;
 use regex::Regex;
 
 use super::{MIN_TASKS, page_labels::PageLabels, run_words::RunWords, word_key::key_of};
-use crate::host::Host;
-use crate::privacy::sanitize::{
+use crate::sanitize::{
     calls::urls,
     codes::RECORDS,
     fields::{CONTACTS, FieldKind, IDS},

@@ -8,7 +8,7 @@ use std::collections::{BTreeSet, HashMap};
 use folklore_store::run::Step;
 
 use super::shared::{labelled_values, names_customer};
-use crate::privacy::sanitize::{
+use crate::sanitize::{
     fields::IDS,
     routine::{JsTokenKind, is_size, tokens},
     sources::plain,
@@ -47,7 +47,7 @@ impl Meaning {
 }
 
 /// The values in `code` that the calls or results of `steps` have as ids.
-pub(crate) fn ids_in_code<'s>(code: &str, steps: impl Iterator<Item = &'s Step>) -> BTreeSet<String> {
+pub fn ids_in_code<'s>(code: &str, steps: impl Iterator<Item = &'s Step>) -> BTreeSet<String> {
     let steps = Vec::from_iter(steps);
     let tools = called_by(steps.iter().copied());
     let in_runs = ids_of(steps.into_iter());

@@ -2,7 +2,7 @@
 
 /// Who wrote a text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::privacy::sanitize) enum Side {
+pub(in crate::sanitize) enum Side {
     /// A user, a tool or a system prompt.
     Customer,
     Grader,

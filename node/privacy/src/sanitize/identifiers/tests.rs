@@ -2,7 +2,7 @@
 
 mod scripts;
 
-use crate::privacy::sanitize::{
+use crate::sanitize::{
     Strictness,
     correction::tests::{Case, NEW_BANK, assert_name_goes},
     placeholder,

@@ -2,7 +2,7 @@
 
 use unicode_normalization::char::is_combining_mark;
 
-use crate::privacy::sanitize::words::is_digits;
+use crate::sanitize::words::is_digits;
 
 /// The form in which words are compared. It is equal for `AC-1200` and `ac1200`, and for `1,200.00` and `1200`.
 pub(super) fn key_of(text: &str) -> String {

@@ -1,12 +1,12 @@
 //! Splits JavaScript into tokens. Any text has some, and none of its words is lost if it is not valid code.
 
 /// Stands for `${...}` in a template string.
-pub(crate) const SUBSTITUTION: &str = "<value>";
+pub const SUBSTITUTION: &str = "<value>";
 /// The keywords after which a slash begins a regular expression.
 const OPERATORS: [&str; 9] = ["return", "typeof", "case", "of", "in", "yield", "else", "void", "throw"];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum JsTokenKind {
+pub enum JsTokenKind {
     /// A string or a template string, without its quotes and escapes.
     String,
     /// The text that a regular expression spells out, with a line for each alternative.
@@ -20,7 +20,7 @@ pub(crate) enum JsTokenKind {
 }
 
 #[derive(Debug)]
-pub(crate) struct JsToken {
+pub struct JsToken {
     pub kind: JsTokenKind,
     pub text: String,
     /// The offset of its first byte in the code.
@@ -48,7 +48,7 @@ struct Lexer<'a> {
 }
 
 /// A template string follows the tokens of its substitutions.
-pub(crate) fn tokens(code: &str) -> Vec<JsToken> {
+pub fn tokens(code: &str) -> Vec<JsToken> {
     let mut lexer = Lexer { code, at: 0, tokens: Vec::new(), templates: Vec::new() };
     while let Some(first) = lexer.take() {
         lexer.read_token(first);

@@ -1,7 +1,7 @@
 //! `name=value` and `name: value` in commands, settings files, JSON, headers and connection strings.
 
 use super::judge::Scan;
-use crate::privacy::sanitize::{
+use crate::sanitize::{
     names::{Role, hints_at_credential, is_password_word},
     shape::Shape,
     span::PrivacyReason,

@@ -6,7 +6,7 @@
 use std::cell::LazyCell;
 
 use super::judge::{MAX_DEPTH, Scan};
-use crate::privacy::sanitize::{
+use crate::sanitize::{
     names::{Role, is_about_login},
     shape::Shape,
     span::PrivacyReason,
@@ -234,7 +234,7 @@ impl<'t> Scan<'t> {
 }
 
 /// The words of a call of a developer tool that name packages, targets and tests.
-pub(in crate::privacy::sanitize) fn tool_operands(command: &str) -> impl Iterator<Item = &str> {
+pub(in crate::sanitize) fn tool_operands(command: &str) -> impl Iterator<Item = &str> {
     let mut words = command.split_whitespace();
     let is_tool = words.next().is_some_and(|program| among(program, DEVELOPER_TOOLS));
     let own = words.take_while(move |word| is_tool && !word.contains(['|', '&', ';', '<']));

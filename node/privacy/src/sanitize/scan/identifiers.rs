@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use regex::Regex;
 
-use crate::privacy::sanitize::{
+use crate::sanitize::{
     marker,
     names::{is_credential_word, mentions_credential},
     shape::{Shape, is_decorated},
@@ -83,7 +83,7 @@ pub(super) fn is_labelled(before: &str) -> bool {
 }
 
 /// Whether `literal` looks like an id rather than a password, and `before` [labels](is_labelled) it as one.
-pub(in crate::privacy::sanitize) fn is_labelled_id(before: &str, literal: &str) -> bool {
+pub(in crate::sanitize) fn is_labelled_id(before: &str, literal: &str) -> bool {
     let is_chosen = is_decorated(literal) || pieces(literal).count() == 2 && Shape::of(literal) == Shape::Opaque;
     // Ids are written in one case. Only a checksum looks like a key.
     let digits = literal.trim_start_matches("0x");
@@ -102,7 +102,7 @@ pub(super) fn is_pinned(word: &str) -> bool {
 }
 
 /// The words of a command that look generated, but that it shows to be the ids of commits or the like.
-pub(in crate::privacy::sanitize) fn public_ids(command: &str) -> impl Iterator<Item = &str> {
+pub(in crate::sanitize) fn public_ids(command: &str) -> impl Iterator<Item = &str> {
     command.split(|c: char| !c.is_ascii_alphanumeric()).filter(move |word| {
         word.len() >= MIN_ID_BYTES
             && word.bytes().all(|b| b.is_ascii_hexdigit())

@@ -1,6 +1,6 @@
 //! The state of a scan, and the decision whether a value that a rule proposes is private.
 
-use crate::privacy::sanitize::{
+use crate::sanitize::{
     marker,
     names::{Role, SECRET_KEYS, hints_at_credential, is_plain_key_field},
     placeholder,

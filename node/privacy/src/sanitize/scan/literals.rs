@@ -1,7 +1,7 @@
 //! Values that are recognised by their appearance, without a name: opaque words, long numbers and markers.
 
 use super::{identifiers::is_pinned, judge::Scan};
-use crate::privacy::sanitize::{
+use crate::sanitize::{
     marker,
     shape::{MIN_RANDOM_LETTERS, Shape, is_decorated, is_opaque},
     span::PrivacyReason,

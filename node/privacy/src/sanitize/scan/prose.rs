@@ -7,7 +7,7 @@ use super::{
     identifiers::{is_labelled, is_pinned},
     judge::{MAX_DEPTH, Scan},
 };
-use crate::privacy::sanitize::{
+use crate::sanitize::{
     marker,
     names::{ATTRIBUTES, Role, SETTINGS, TABLE_KEYS, is_other_cue, is_password_word, is_plain_key_field, makes_secret},
     shape::{SIZES, Shape, is_plain},

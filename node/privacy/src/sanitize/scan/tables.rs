@@ -1,7 +1,7 @@
 //! The cells of a Markdown table whose column or row is named after a credential.
 
 use super::judge::Scan;
-use crate::privacy::sanitize::{
+use crate::sanitize::{
     names::{Role, is_password_word},
     shape::Shape,
     text::is_variable_name,

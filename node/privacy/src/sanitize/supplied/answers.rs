@@ -11,7 +11,7 @@ use folklore_protocol::{LessonDraft, MAX_TAGS};
 use folklore_store::run::Step;
 
 use super::Supplied;
-use crate::privacy::sanitize::{
+use crate::sanitize::{
     audit::TRACKED_TAG,
     labels::{Labels, answers_in},
     marker::{self, Fingerprint},
@@ -30,7 +30,7 @@ const MAX_ANSWER_WORDS: usize = 4;
 const ANSWER_CUES: &str = "answer category class correct expected intent label right";
 
 /// A graded run, with its texts masked.
-pub(crate) struct AnsweredCase<'a> {
+pub struct AnsweredCase<'a> {
     pub task: &'a str,
     pub steps: &'a [Step],
     pub has_passed: bool,
@@ -40,7 +40,7 @@ pub(crate) struct AnsweredCase<'a> {
 
 /// What the operator's side of a writer's prompt shows about words. All words are in lower case.
 #[derive(Debug, Default, Clone)]
-pub(crate) struct Answers {
+pub struct Answers {
     /// The words of all right answers.
     words: BTreeSet<String>,
     /// Those of each task whose run does not speak of credentials.

@@ -1,7 +1,7 @@
 //! Keeps the constants in the procedure of a reasoning trace. By its digits alone, a modulus might be a phone number.
 
 use super::Supplied;
-use crate::privacy::sanitize::{
+use crate::sanitize::{
     names::mentions_credential,
     words::{among, is_digits, pieces},
 };

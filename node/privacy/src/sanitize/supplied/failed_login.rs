@@ -3,7 +3,7 @@
 use folklore_fixes::{ToolKind, failure};
 use folklore_store::run::Step;
 
-use crate::privacy::sanitize::{
+use crate::sanitize::{
     calls::{service_call, urls},
     names::{is_about_login, mentions_credential},
     words::segments,

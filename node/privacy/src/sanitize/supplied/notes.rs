@@ -7,7 +7,7 @@ use std::{collections::BTreeSet, sync::LazyLock};
 use regex::Regex;
 
 use super::Supplied;
-use crate::privacy::sanitize::{
+use crate::sanitize::{
     marker,
     names::{hints_at_credential, mentions_credential},
     scan::{Syntax, scan},
@@ -29,7 +29,7 @@ static URL_SIGNS: LazyLock<Regex> = LazyLock::new(|| pattern("(?i)[&=]|%(?:5[BD]
 
 /// What an imported note is about.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub(crate) enum NoteSubject {
+pub enum NoteSubject {
     Any,
     /// Its ids, codes and numbers are the site's own, wherever they stand.
     WebSite,

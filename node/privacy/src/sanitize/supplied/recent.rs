@@ -7,7 +7,7 @@ use folklore_store::run::{Step, elide};
 use serde::{Deserialize, Serialize};
 
 use super::Supplied;
-use crate::privacy::sanitize::{
+use crate::sanitize::{
     conversation::marked_credentials,
     marker::Fingerprint,
     names::mentions_credential,
@@ -27,7 +27,7 @@ const MAX_RECENT_STEP_BYTES: usize = 8 * 1024;
 
 /// What the latest steps of all conversations show about values. A lesson may name no episode, or one that starts later.
 #[derive(Debug, Default, Clone)]
-pub(crate) struct RecentValues {
+pub struct RecentValues {
     /// Oldest first. Each kind has its own limit, so that ids never evict a password.
     values: BTreeMap<ValueKind, VecDeque<RecentValue>>,
     /// Steps that may show a value to be harmless. They are read only when a lesson is taught, which is rare.
@@ -44,7 +44,7 @@ enum ValueKind {
 
 /// A supplied value, without its text.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct RecentValue {
+pub struct RecentValue {
     fingerprint: Fingerprint,
     /// The name for its placeholder.
     name: String,

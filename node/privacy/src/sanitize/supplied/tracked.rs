@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::Supplied;
-use crate::privacy::sanitize::{
+use crate::sanitize::{
     marker::{self, Fingerprint},
     names::mentions_credential,
     scan::{Syntax, credential_patterns, scan},

@@ -5,7 +5,7 @@ use std::{
     ops::{Bound, Range},
 };
 
-use crate::privacy::sanitize::{marker::Fingerprint, text::head, words::is_listed};
+use crate::sanitize::{marker::Fingerprint, text::head, words::is_listed};
 
 /// The most words, or parts between punctuation, of a value that is recognised when a lesson repeats it.
 const MAX_PARTS: usize = 24;

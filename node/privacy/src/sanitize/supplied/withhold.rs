@@ -10,26 +10,21 @@ use folklore_protocol::{
     MAX_TAGS, MAX_TASK_BYTES, MAX_TITLE_BYTES,
     canonical::{Lines, normalise, shorten},
 };
+use folklore_scope::{environment::FALSE_EXPIRY_PREFIX, personal::SCOPE_PREFIX};
 use folklore_store::{
     lesson_class::LessonMark,
     phrases::{add_phrase, condition, phrases},
 };
 
 use super::Supplied;
-use crate::{
-    environment::FALSE_EXPIRY_PREFIX,
-    privacy::{
-        personal::SCOPE_PREFIX,
-        sanitize::{
-            audit::{TRACKED_TAG, private_values_of},
-            marker::{self, Fingerprint},
-            names::mentions_credential,
-            placeholder, reference, render,
-            scan::{Syntax, is_labelled_id, scan},
-            shape::Shape,
-            span::{PrivacyReason, Span, disjoint, is_within},
-        },
-    },
+use crate::sanitize::{
+    audit::{TRACKED_TAG, private_values_of},
+    marker::{self, Fingerprint},
+    names::mentions_credential,
+    placeholder, reference, render,
+    scan::{Syntax, is_labelled_id, scan},
+    shape::Shape,
+    span::{PrivacyReason, Span, disjoint, is_within},
 };
 
 /// So many words in a row identify a message.
@@ -37,7 +32,7 @@ const MIN_MESSAGE_WORDS: usize = 5;
 
 /// What a lesson has lost.
 #[derive(Debug, Default)]
-pub(in crate::privacy::sanitize) struct Withheld {
+pub(in crate::sanitize) struct Withheld {
     pub count: u64,
     /// The values that got a placeholder, other than credentials.
     pub words: Vec<String>,
@@ -45,7 +40,7 @@ pub(in crate::privacy::sanitize) struct Withheld {
 
 impl Supplied {
     /// Replaces these values, and those that the draft itself supplies, by placeholders such as `[REDACTED:db-pw]`.
-    pub(in crate::privacy::sanitize) fn withhold(&self, draft: &mut LessonDraft, evidence: &mut Evidence) -> Withheld {
+    pub(in crate::sanitize) fn withhold(&self, draft: &mut LessonDraft, evidence: &mut Evidence) -> Withheld {
         quote_normalised_error(draft);
         let fix_before = fix_clause(&draft.content).to_owned();
         let is_wary = texts(draft).iter().any(|(text, _)| mentions_credential(text));

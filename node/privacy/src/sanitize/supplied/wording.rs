@@ -10,7 +10,7 @@ use folklore_protocol::LessonDraft;
 use folklore_store::run::Run;
 
 use super::Supplied;
-use crate::privacy::sanitize::{
+use crate::sanitize::{
     audit::TRACKED_TAG,
     judgement::WordJudgement,
     marker::Fingerprint,

@@ -1,6 +1,6 @@
 //! Separates what a lesson recommends from what it describes or forbids.
 
-use crate::privacy::sanitize::words::among;
+use folklore_privacy::among;
 
 /// Words that start the description of a situation, a reason or a rejected alternative.
 const DESCRIBES: &str = "if when whenever because since otherwise instead rather unless until";

@@ -2,7 +2,7 @@
 
 use std::{collections::HashMap, iter::repeat, sync::LazyLock};
 
-use crate::privacy::sanitize::words::{among, pieces};
+use folklore_privacy::{among, pieces};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Sense {

@@ -5,18 +5,16 @@
 
 use std::io;
 
+use folklore_api::short_id;
 use folklore_protocol::{
     BankId, Claim, Incoming, Lesson, LessonId, RecordFields, Statement, UnverifiedRecord, canonical,
 };
 
-use crate::{
-    api::short_id,
-    sharing::transfer::{
-        armor::{self, Armored},
-        bundle,
-        container::invalid,
-        contribution::readable_lesson,
-    },
+use crate::transfer::{
+    armor::{self, Armored},
+    bundle,
+    container::invalid,
+    contribution::readable_lesson,
 };
 
 /// At the top of a checkout.

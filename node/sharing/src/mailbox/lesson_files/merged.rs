@@ -7,22 +7,20 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_api::ApiError;
+use folklore_formats::brief;
 use folklore_protocol::{Admission, Incoming, LessonId, RecordId};
 
 use super::file::{FOLDER, LessonFile, MAX_FILE_BYTES};
 use crate::{
-    api::ApiError,
-    privacy::sanitize::brief,
-    sharing::{
-        mailbox::{
-            batch::{Received, is_erased},
-            error::Result,
-            git::Git,
-            publisher::Publisher,
-            repository::{Blob, split_blobs},
-        },
-        transfer::{bundle, container},
+    mailbox::{
+        batch::{Received, is_erased},
+        error::Result,
+        git::Git,
+        publisher::Publisher,
+        repository::{Blob, split_blobs},
     },
+    transfer::{bundle, container},
 };
 
 /// The names of a remote's default branch, best first. Only `git clone` is sure to record `HEAD`.
@@ -43,7 +41,7 @@ struct Finding {
 
 /// The files that have been read, by blob id.
 #[derive(Default)]
-pub(in crate::sharing::mailbox) struct MergedFiles(HashMap<String, Finding>);
+pub(in crate::mailbox) struct MergedFiles(HashMap<String, Finding>);
 
 impl MergedFiles {
     pub fn records(&self) -> impl Iterator<Item = RecordId> {

@@ -6,24 +6,22 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use folklore_api::{ApiError, ApiResult};
+use folklore_formats::brief;
 use folklore_os::Replacement;
 use folklore_protocol::{Incoming, LessonId, Record, Statement, UnverifiedRecord};
+use folklore_workspace::{TeamFile, read_git};
 
 use super::file::{FOLDER, LessonFile, MAX_FILE_BYTES, subject};
 use crate::{
-    api::{ApiError, ApiResult},
-    privacy::sanitize::brief,
-    sharing::{
-        mailbox::{git::Git, publisher::Publisher},
-        transfer::cannot,
-    },
-    workspace::project::{TeamFile, read_git},
+    mailbox::{git::Git, publisher::Publisher},
+    transfer::cannot,
 };
 
 /// More than a reviewer would read, as after an import.
 const MAX_NEW_FILES: usize = 100;
 
-pub(in crate::sharing::mailbox) struct WorkingTree<'a> {
+pub(in crate::mailbox) struct WorkingTree<'a> {
     root: PathBuf,
     publisher: Publisher<'a>,
 }

@@ -8,17 +8,15 @@ use std::{
     time::Duration,
 };
 
+use folklore_api::{ApiError, ApiResult};
+use folklore_pacing::timing;
 use folklore_protocol::{LessonId, Record};
 use folklore_store::storage::bank::BankInfo;
 
 use super::MailboxLink;
-use crate::{
-    api::{ApiError, ApiResult},
-    sharing::mailbox::{
-        error::MailboxError,
-        lesson_files::{WorkingTree, checkouts},
-    },
-    timing,
+use crate::mailbox::{
+    error::MailboxError,
+    lesson_files::{WorkingTree, checkouts},
 };
 
 /// How long a new lesson waits for its push. A firewall may drop packets without an answer.

@@ -4,7 +4,7 @@
 
 use std::{fs, io, path::PathBuf};
 
-use crate::api::TimeMs;
+use folklore_api::TimeMs;
 
 const FETCHED: &str = "fetched-at";
 const FOLLOWING: &str = "following";

@@ -2,26 +2,24 @@
 
 use std::{sync::Arc, time::Duration};
 
+use folklore_api::{ApiError, ApiResult, TimeMs};
+use folklore_config::MailboxLocation;
 use folklore_protocol::RecordId;
 use folklore_store::storage::bank::BankInfo;
 
 use super::MailboxLink;
-use crate::{
-    api::{ApiError, ApiResult, TimeMs},
-    sharing::mailbox::{
-        addresses,
-        contents::Contents,
-        error::{MailboxError, Result},
-        exchange::{Exchange, Progress},
-        lesson_files::checkouts,
-        location::MailboxLocation,
-        notices::Stranded,
-        page::{self, PageState},
-        project_names::ProjectNames,
-        publisher::Publisher,
-        schedule::{Pace, SyncOutcome},
-        warning::Warning,
-    },
+use crate::mailbox::{
+    addresses,
+    contents::Contents,
+    error::{MailboxError, Result},
+    exchange::{Exchange, Progress},
+    lesson_files::checkouts,
+    notices::Stranded,
+    page::{self, PageState},
+    project_names::ProjectNames,
+    publisher::Publisher,
+    schedule::{Pace, SyncOutcome},
+    warning::Warning,
 };
 
 const LOAD_POLL: Duration = Duration::from_millis(50);
@@ -31,17 +29,17 @@ const MAX_FILE_WARNINGS: usize = 2;
 
 impl MailboxLink {
     /// Syncs now. The [report](Self::report) has the result.
-    pub fn sync(&self) {
+    pub(crate) fn sync(&self) {
         self.sync_at(Pace::Requested);
     }
 
-    pub(in crate::sharing::mailbox) fn sync_in_background(&self) {
+    pub(in crate::mailbox) fn sync_in_background(&self) {
         let pace = self.schedule.lock().pace();
         self.sync_at(pace);
     }
 
     /// The records that this node has yet to push.
-    pub fn undelivered(&self, bank: &BankInfo) -> ApiResult<Vec<RecordId>> {
+    pub(crate) fn undelivered(&self, bank: &BankInfo) -> ApiResult<Vec<RecordId>> {
         // A sync reads the copy before it uses the network, so this wait is short.
         while self.report.lock().delivered.is_none() {
             let Some(mut guard) = self.contents.try_lock_for(LOAD_POLL) else { continue };

@@ -2,15 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use folklore_api::ApiError;
 use folklore_protocol::LessonId;
 
 use super::text;
-use crate::{
-    api::ApiError,
-    sharing::mailbox::{
-        error::Result,
-        repository::{Commit, PushResult, Repository},
-    },
+use crate::mailbox::{
+    error::Result,
+    repository::{Commit, PushResult, Repository},
 };
 
 /// The name is not below `folklore/`, because followers fetch every ref there and do not need this one.

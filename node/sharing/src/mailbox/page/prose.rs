@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use regex::Regex;
 
-use crate::sharing::transfer::markdown::{code_span, fence, without_commands};
+use crate::transfer::markdown::{code_span, fence, without_commands};
 
 /// Who wrote a text.
 #[derive(Clone, Copy, PartialEq)]

@@ -2,10 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use folklore_api::{ApiResult, TimeMs, short_id};
 use folklore_protocol::{
     Claim, LessonDraft, LessonId, Record,
     canonical::{Lines, normalise},
 };
+use folklore_recall::{Danger, FollowerView, compact::repeats, redacted};
+use folklore_scope::{Scope, own_not_when};
 use folklore_store::{
     phrases::{condition, phrases},
     storage::bank::BankInfo,
@@ -16,14 +19,8 @@ use super::{
     topics::{self, Subject},
 };
 use crate::{
-    api::{ApiResult, TimeMs, short_id},
-    privacy::sanitize,
-    recall::{Danger, FollowerView, compact::repeats, redacted},
-    scope::{Scope, own_not_when},
-    sharing::{
-        bank_folder::FileOrigin,
-        transfer::markdown::{code_block, code_span, without_commands},
-    },
+    bank_folder::FileOrigin,
+    transfer::markdown::{code_block, code_span, without_commands},
 };
 
 const BEGIN: &str = "<!-- folklore:page (curators' nodes replace the text between these markers) -->";
@@ -81,7 +78,7 @@ impl Listing {
             entries.push(PageLesson { id, title, subject, section, is_from_file: byline.markup == Markup::Curated });
         }
         entries.sort_by_cached_key(|entry| (entry.title.to_lowercase(), entry.id));
-        Ok(Self { description: sanitize::redacted(description), entries, is_complete })
+        Ok(Self { description: folklore_privacy::redacted(description), entries, is_complete })
     }
 
     pub fn ids(&self) -> BTreeSet<LessonId> {

@@ -7,14 +7,11 @@ use std::{
     collections::{BTreeMap, BTreeSet},
 };
 
+use folklore_privacy::{among, is_function_word};
 use folklore_protocol::LessonDraft;
+use folklore_recall::Danger;
+use folklore_scope::Scope;
 use folklore_store::search::index::lexical::specificity;
-
-use crate::{
-    privacy::sanitize::words::{among, is_function_word},
-    recall::Danger,
-    scope::Scope,
-};
 
 /// Fewer lessons are one list.
 const MIN_LESSONS: usize = 12;

@@ -8,18 +8,17 @@ mod tests;
 
 use std::collections::BTreeMap;
 
+use folklore_api::{
+    ControlComparison, ControlVerdict, CostComparison, CostTotals, Difference, GroupSize, Measure, TokenVerdict,
+};
+use folklore_config::Prices;
+
 use super::{
     ConversationCounts, Experiment, MIN_GROUP, Row,
     estimate::{Estimate, Family, Stratum, z_for},
     verdict::{self, Findings},
 };
-use crate::{
-    api::{
-        ControlComparison, ControlVerdict, CostComparison, CostTotals, Difference, GroupSize, Measure, TokenVerdict,
-    },
-    config::settings::Prices,
-    stats::billing::Charge,
-};
+use crate::billing::Charge;
 
 /// The change that the data should be able to reveal before "no difference" is reported.
 const RELEVANT_CHANGE: f64 = 1.0 / 3.0;
@@ -29,7 +28,7 @@ const MIN_SECONDS: f64 = 0.1;
 
 /// A conversation as it is compared.
 #[derive(Clone, Copy)]
-pub(in crate::stats::usage) struct Sample<'a> {
+pub(in crate::usage) struct Sample<'a> {
     counts: &'a ConversationCounts,
     ended: bool,
     is_unanswered: bool,

@@ -205,7 +205,7 @@ pub(super) mod tests {
     }
 
     /// SplitMix64.
-    pub struct Random(pub u64);
+    pub(crate) struct Random(pub u64);
 
     impl Random {
         pub fn uniform(&mut self) -> f64 {

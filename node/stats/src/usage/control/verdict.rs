@@ -2,11 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use folklore_api::{ControlComparison, ControlVerdict, CostComparison, Measure, TokenVerdict, dollar_text};
+
 use super::{MAX_ROWS, MIN_GROUP};
-use crate::{
-    api::{ControlComparison, ControlVerdict, CostComparison, Measure, TokenVerdict, dollar_text},
-    stats::billing::USUAL_RATIOS,
-};
+use crate::billing::USUAL_RATIOS;
 
 /// The differences that chance does not explain, in words.
 #[derive(Default)]

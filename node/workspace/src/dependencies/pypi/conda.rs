@@ -2,7 +2,9 @@
 
 use std::path::Path;
 
-use crate::{packages::Ecosystem, workspace::dependencies::files};
+use folklore_scope::Ecosystem;
+
+use crate::dependencies::files;
 
 const FILES: [&str; 6] =
     ["environment.yml", "environment.yaml", "environment-dev.yml", "env.yml", "conda.yml", "conda.yaml"];

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use folklore_scope::Ecosystem;
 use serde_json::Value;
 
 use super::{
@@ -9,12 +10,9 @@ use super::{
     requirements::{Requirements, Role},
     setuptools,
 };
-use crate::{
-    packages::Ecosystem,
-    workspace::dependencies::{
-        files::{self, entries, members, strings},
-        manifest::Manifest,
-    },
+use crate::dependencies::{
+    files::{self, entries, members, strings},
+    manifest::Manifest,
 };
 
 /// A `setup.py` or `setup.cfg` that requires nothing may be a plain module, or a linter's settings.

@@ -13,7 +13,7 @@ use super::{
     conda::EnvironmentFile,
     installation::{Sites, local_path},
 };
-use crate::workspace::dependencies::files::{self, entries};
+use crate::dependencies::files::{self, entries};
 
 const USUAL_FOLDERS: [&str; 5] = [".venv", "venv", "env", ".conda", ".pixi/envs/default"];
 

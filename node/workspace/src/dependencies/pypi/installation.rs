@@ -6,11 +6,9 @@ use std::{
 };
 
 use folklore_os::dirs;
+use folklore_scope::Ecosystem;
 
-use crate::{
-    packages::Ecosystem,
-    workspace::dependencies::files::{self, entries},
-};
+use crate::dependencies::files::{self, entries};
 
 /// The folders that an interpreter imports packages from, in its order.
 #[derive(Default)]

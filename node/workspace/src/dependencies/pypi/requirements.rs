@@ -6,12 +6,10 @@ use std::{
 };
 
 use folklore_os::dirs;
+use folklore_scope::{Ecosystem, VersionRange};
 
 use super::installation::local_path;
-use crate::{
-    packages::{Ecosystem, VersionRange},
-    workspace::dependencies::{files, manifest::Requirement},
-};
+use crate::dependencies::{files, manifest::Requirement};
 
 const MAX_FILES: usize = 100;
 /// Combining a package's ranges takes quadratic time, so more than these stay alternatives.

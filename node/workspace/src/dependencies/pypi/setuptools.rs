@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, path::Path};
 
 use self::Token::{Name, Symbol, Text};
-use crate::workspace::dependencies::files;
+use crate::dependencies::files;
 
 const KEYS: [&str; 3] = ["install_requires", "extras_require", "tests_require"];
 

@@ -12,7 +12,7 @@ const OPTIONS_WITH_VALUE: [&str; 9] =
     ["-C", "-f", "-F", "--filter", "--prefix", "--cwd", "--dir", "--workspace", "workspace"];
 
 /// The distinct candidates in `text`: its paths, then its scripts, then its identifiers.
-pub(crate) fn named_in(text: &str) -> Vec<Anchor> {
+pub fn named_in(text: &str) -> Vec<Anchor> {
     let text = text.replace('\\', "/");
     let mut found = Vec::new();
     // A fence has three backticks, so code is at the odd positions for fences and spans alike.

@@ -7,7 +7,7 @@ use std::{
 };
 
 use super::{Cause, Checkout, NOT_SOURCE, has_whole, is_in_scope, is_word_byte, scripts};
-use crate::workspace::project::{
+use crate::project::{
     Moves,
     anchors::{ANY_DEPTH, Anchor, Kind},
     common_git_dir,

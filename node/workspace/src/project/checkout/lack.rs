@@ -1,12 +1,12 @@
 //! Why a checkout lacks an anchor, and how a reader is told.
 
-use crate::workspace::project::anchors::{Anchor, is_plain};
+use crate::project::anchors::{Anchor, is_plain};
 
 /// The names that one sentence lists.
 const MAX_LISTED: usize = 3;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Cause {
+pub enum Cause {
     /// The checkout has lost it, or nothing more is known.
     Removed,
     /// Its folder was renamed, and this is its path now.
@@ -20,14 +20,14 @@ pub(crate) enum Cause {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Lack {
+pub struct Lack {
     pub anchor: Anchor,
     pub cause: Cause,
 }
 
 impl Lack {
     /// Whether the lesson's text may need a correction. It does not if the name is yet to arrive.
-    pub fn questions_text(&self) -> bool {
+    pub(crate) fn questions_text(&self) -> bool {
         match self.cause {
             Cause::Removed | Cause::NeverCommitted => true,
             Cause::Moved(_) => !self.anchor.is_scope(),
@@ -37,7 +37,7 @@ impl Lack {
 }
 
 /// The sentences that tell a reader what the checkout lacks, one for each cause.
-pub(crate) fn lack_notice(lacks: &[Lack]) -> String {
+pub fn lack_notice(lacks: &[Lack]) -> String {
     let mut causes: Vec<&Cause> = Vec::new();
     for Lack { cause, .. } in lacks {
         if causes.len() < MAX_LISTED && !causes.contains(&cause) {

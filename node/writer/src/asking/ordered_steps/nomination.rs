@@ -4,20 +4,12 @@ use std::collections::BTreeSet;
 
 use folklore_fixes::failure;
 use folklore_formats::page;
+use folklore_ingest::links;
+use folklore_model_jobs::{Transcript, shortened, tool_of};
+use folklore_privacy::{among, documented_names, is_lookup, pieces};
+use folklore_scripts::{is_inner, without_account};
 
-use crate::{
-    learning::{
-        obstacle::tool_of,
-        render::{Transcript, shortened},
-        teaching::links,
-        writer::{input::JobInput, results},
-    },
-    privacy::sanitize::{
-        documented_names, is_lookup,
-        words::{among, pieces},
-    },
-    scripts::{account::without_account, inner_steps::is_inner},
-};
+use crate::{input::JobInput, results};
 
 /// The passages that the model gets for one line, and the size of each of their sentences.
 const MAX_PASSAGES: usize = 2;
@@ -34,7 +26,7 @@ const MAX_GAP_WORDS: usize = 2;
 const BREAKS: [&str; 9] = ["\\n", "\\r", ". ", "。", "\":", "\",", "\"}", "\"]", "{\""];
 
 /// A line with the passages that it may come from, the most suspect first.
-pub(in crate::learning::writer::asking) struct Nominee<'a> {
+pub(in crate::asking) struct Nominee<'a> {
     pub line: String,
     pub passages: Vec<Passage<'a>>,
 }
@@ -46,7 +38,7 @@ impl Nominee<'_> {
     }
 }
 
-pub(in crate::learning::writer::asking) struct Passage<'a> {
+pub(in crate::asking) struct Passage<'a> {
     pub task: &'a str,
     pub call: &'a str,
     /// A sentence of the call's result, with its neighbours.

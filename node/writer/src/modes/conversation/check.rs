@@ -1,7 +1,7 @@
 //! The limits and checks of an answer about one conversation.
 
 use super::Conversation;
-use crate::learning::writer::{
+use crate::{
     input::JobInput,
     reflection::{
         Action, AnswerForm, Change, Checker, Checks, LessonShape, Limits, NOT_DISPUTABLE, NOT_RETIRABLE, NoteKind,

@@ -1,23 +1,19 @@
 //! Decides which lessons one conversation is enough to replace.
 
+use folklore_api::ApiResult;
 use folklore_fixes::tags::{CORRECTION, Tags};
+use folklore_privacy::is_automatic;
 use folklore_protocol::{BankId, LessonId, results::Finding};
+use folklore_recall::{Candidate, Recipients, reliance::FROM_VERDICT};
+use folklore_run_log::{CaseSource, Inquiry};
 use folklore_store::{catalogue::RemoteHits, lesson_class::Classified};
 
 use super::{Conversation, check::LIMITS};
 use crate::{
-    api::ApiResult,
-    learning::{
-        run_log::source::{CaseSource, Inquiry},
-        writer::{
-            input::JobInput,
-            known::{KnownLessons, LessonSelection},
-            ledger::{self, Ledger},
-            reflection::{KnownLesson, RemovedRule, Replaceable},
-        },
-    },
-    privacy::sanitize::is_automatic,
-    recall::{Candidate, Recipients, reliance::FROM_VERDICT},
+    input::JobInput,
+    known::{KnownLessons, LessonSelection},
+    ledger::{self, Ledger},
+    reflection::{KnownLesson, RemovedRule, Replaceable},
 };
 
 impl LessonSelection for Conversation {

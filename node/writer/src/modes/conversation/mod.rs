@@ -4,12 +4,11 @@
 
 mod check;
 mod lessons;
-mod prompt;
+pub(crate) mod prompt;
 mod runs;
 
-pub(crate) use self::prompt::estimated_tokens;
 use super::Mode;
-use crate::learning::writer::commit::Commits;
+use crate::commit::Commits;
 
 struct Conversation;
 

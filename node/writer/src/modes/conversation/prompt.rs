@@ -1,17 +1,14 @@
 //! The prompt about one conversation. Its instructions are the files in `prompts/`, chosen by the run's grade.
 
+use folklore_model_jobs::{DETAILS, Detail, PromptBudget, Transcript, has_obstacle};
 use folklore_models::chat::{Prompt, estimate_tokens};
 use folklore_protocol::Outcome;
+use folklore_run_log::Inquiry;
 
 use super::Conversation;
-use crate::learning::{
-    obstacle::has_obstacle,
-    render::{DETAILS, Detail, PromptBudget, Transcript},
-    run_log::source::Inquiry,
-    writer::{
-        input::JobInput,
-        reflection::{PASSED, Prompts, RECOVERED, REVISION, Reflection, Sections, removed, runs},
-    },
+use crate::{
+    input::JobInput,
+    reflection::{PASSED, Prompts, RECOVERED, REVISION, Reflection, Sections, removed, runs},
 };
 
 const ROLE: &str = prompt!("conversation");
@@ -72,7 +69,7 @@ fn about_runs(input: &JobInput) -> Vec<&'static str> {
 }
 
 /// About what a call on `transcript` will cost, for a dry run that has no lessons at hand.
-pub(crate) fn estimated_tokens(transcript: &Transcript, bytes: usize) -> u64 {
+pub fn estimated_tokens(transcript: &Transcript, bytes: usize) -> u64 {
     let fitting = DETAILS.iter().map(|detail| transcript.render(detail)).find(|text| text.len() <= bytes);
     let conversation = fitting.map_or(bytes as u64 / 3, |text| estimate_tokens(&text));
     estimate_tokens(ROLE) + CONTEXT_TOKENS + conversation

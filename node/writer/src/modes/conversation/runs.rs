@@ -2,27 +2,22 @@
 
 use std::collections::BTreeSet;
 
+use folklore_api::ApiResult;
 use folklore_fixes::tags::Tags;
+use folklore_ingest::{Ingest, Relation};
+use folklore_model_jobs::{Induction, Transcript};
+use folklore_privacy::Caller;
 use folklore_protocol::{Lesson, Outcome};
+use folklore_run_log::{CaseSource, Inquiry};
 use folklore_store::run::Run;
 
 use super::Conversation;
 use crate::{
-    api::ApiResult,
-    learning::{
-        ingest::{Ingest, Relation},
-        render::Transcript,
-        run_log::source::{CaseSource, Inquiry},
-        worker::Induction,
-        writer::{
-            case::CapturedRun,
-            evidence::{Evidence, EvidenceEntry, State, read_window, take_attempts},
-            input::JobInput,
-            modes::rules,
-            run_selection::RunSelection,
-        },
-    },
-    privacy::sanitize::Caller,
+    case::CapturedRun,
+    evidence::{Evidence, EvidenceEntry, State, read_window, take_attempts},
+    input::JobInput,
+    modes::rules,
+    run_selection::RunSelection,
 };
 
 impl RunSelection for Conversation {

@@ -1,6 +1,6 @@
 //! ReasoningBank's induction: lessons, a verdict or procedures from stored runs, without the current lessons.
 //!
-//! Its prompts and checks are in [`crate::learning::induction`], which is public and also serves `induce` and dry runs.
+//! Its prompts and checks are in `induction`, which is public and also serves `induce` and dry runs.
 //! When the model fails a job, the extractor learns what it can instead.
 
 mod fetched;
@@ -9,6 +9,10 @@ mod traces;
 
 use std::{collections::BTreeMap, sync::Arc, time::Instant};
 
+use folklore_api::{ApiError, ApiResult, Ask, ErrorCode};
+use folklore_banks::{BankRun, Banks, BlockingPool, RemoteRuns, archive};
+use folklore_ingest::{Ingest, JobOutput};
+use folklore_model_jobs::{Checked, Completion, JobLoadError, LoadedJob, ModelCalls, ModelError, Work, trace};
 use folklore_protocol::{Outcome, RunDigest};
 use folklore_store::{
     run::{Run, RunStatus, digest_hex},
@@ -18,20 +22,6 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 
 use self::{fetched::Fetched, traces::TraceProgress};
-use crate::{
-    api::{ApiError, ApiResult, Ask, ErrorCode},
-    banks::{
-        archive,
-        blocking::BlockingPool,
-        remote_runs::{BankRun, RemoteRuns},
-        service::Banks,
-    },
-    learning::{
-        induction::{check::Checked, trace},
-        ingest::{Ingest, JobOutput},
-        worker::{Completion, JobLoadError, LoadedJob, ModelCalls, ModelError, Work},
-    },
-};
 
 /// Loads the jobs, and remembers what the deferred ones need not fetch or pay for again.
 pub(crate) struct Inductions {

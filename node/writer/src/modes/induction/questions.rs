@@ -2,25 +2,17 @@
 
 use std::sync::Arc;
 
+use folklore_api::Ask;
+use folklore_model_jobs::{
+    Checked, ModelCalls, ModelError, ModelQuestion, PromptBudget, answer, check, damage_or_none, objections, prompt,
+    rewords_callers_data, schema,
+};
 use folklore_models::chat::{Prompt, Schemas};
+use folklore_privacy::{Caller, Supplied};
 use folklore_protocol::BankId;
 use folklore_store::{learn::Draft, run::Run};
 
 use super::Inductions;
-use crate::{
-    api::Ask,
-    learning::{
-        induction::{
-            answer,
-            check::{self, Checked},
-            prompt, schema,
-        },
-        job_plan::rewords_callers_data,
-        render::PromptBudget,
-        worker::{self, ModelCalls, ModelError, ModelQuestion},
-    },
-    privacy::sanitize::{Caller, Supplied},
-};
 
 fn render(ask: Ask, runs: &[&Run], budget: PromptBudget) -> Option<(Prompt, Schemas)> {
     let shown = prompt::fitted(ask, runs, budget)?;
@@ -36,7 +28,7 @@ struct VerdictQuestion<'a> {
 /// The run with the model's verdict as its label. `None` if the model cannot judge it.
 pub(super) async fn verdict(calls: &ModelCalls<'_>, run: &Run) -> Result<Option<Run>, ModelError> {
     let mut question = VerdictQuestion { run, judge: calls.work.target.name() };
-    worker::ask(calls, &mut question).await?.map_err(ModelError::NoVerdict)
+    folklore_model_jobs::ask(calls, &mut question).await?.map_err(ModelError::NoVerdict)
 }
 
 impl ModelQuestion for VerdictQuestion<'_> {
@@ -53,7 +45,7 @@ impl ModelQuestion for VerdictQuestion<'_> {
     }
 
     async fn objection(&mut self, checked: &Self::Checked, _: usize) -> Option<String> {
-        checked.as_ref().err().map(|problem| worker::objection(std::slice::from_ref(problem)))
+        checked.as_ref().err().map(|problem| folklore_model_jobs::objection(std::slice::from_ref(problem)))
     }
 
     fn is_usable(checked: &Self::Checked) -> bool {
@@ -87,9 +79,9 @@ impl ModelQuestion for LessonsQuestion<'_> {
         let runs = self.runs.to_vec();
         let drafts = checked.drafts.clone();
         let damaged = self.mode.pool.run(self.mode, move |mode| Ok(mode.damaged(&bank, &runs, &drafts))).await;
-        let damaged = worker::damage_or_none(damaged);
+        let damaged = damage_or_none(damaged);
         let has_fault = !checked.problems.is_empty() || !damaged.is_empty();
-        has_fault.then(|| worker::objections(&checked.problems, &damaged))
+        has_fault.then(|| objections(&checked.problems, &damaged))
     }
 
     fn is_usable(checked: &Checked) -> bool {
@@ -112,7 +104,7 @@ impl Inductions {
         runs: &[Run],
         shown: &[Run],
     ) -> Result<Checked, ModelError> {
-        let checked = worker::ask(calls, &mut LessonsQuestion { mode: self, calls, runs, shown }).await?;
+        let checked = folklore_model_jobs::ask(calls, &mut LessonsQuestion { mode: self, calls, runs, shown }).await?;
         if LessonsQuestion::is_usable(&checked) { Ok(checked) } else { Err(ModelError::NoLesson(checked.problems)) }
     }
 

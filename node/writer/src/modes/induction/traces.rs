@@ -2,13 +2,10 @@
 
 use std::{slice, sync::Arc};
 
+use folklore_model_jobs::{Checked, ModelCalls, ModelError, PartCursor};
 use folklore_store::{run::Run, storage::jobs::JobId};
 
 use super::Inductions;
-use crate::learning::{
-    induction::{check::Checked, trace::PartCursor},
-    worker::{ModelCalls, ModelError},
-};
 
 /// The interrupted traces whose answers are kept. Dropped jobs leave theirs behind.
 const MAX_INTERRUPTED: usize = 256;

@@ -5,6 +5,10 @@ use std::{
     sync::LazyLock,
 };
 
+use folklore_ingest::{Rewrite, lines};
+use folklore_recall::{PLAYBOOK_TRACK, line_body};
+use folklore_run_log::CaseGrade;
+use folklore_scope::Place;
 use regex::Regex;
 use serde_json::json;
 
@@ -16,18 +20,12 @@ use super::{
     routines::{self, Mentions},
 };
 use crate::{
-    learning::lines::{self, Rewrite},
-    learning::run_log::grade::CaseGrade,
-    learning::writer::{
-        input::JobInput,
-        modes::rules,
-        reflection::{
-            Action, AnswerForm, Change, Checked, Checker, Checks, KnownLesson, LessonShape, Limits, NOT_RETIRABLE,
-            Note, Operation, Reflection, quotations, writes_routine,
-        },
+    input::JobInput,
+    modes::rules,
+    reflection::{
+        Action, AnswerForm, Change, Checked, Checker, Checks, KnownLesson, LessonShape, Limits, NOT_RETIRABLE, Note,
+        Operation, Reflection, quotations, writes_routine,
     },
-    recall::rules::PLAYBOOK_TRACK,
-    scope::Place,
 };
 
 const LIMITS: Limits = Limits { operations: 16, words: 400, chars: 3_000 };
@@ -92,7 +90,7 @@ impl Checks for Playbook {
             let known = &checker.reflection.known;
             let playbook = known.iter().filter(|it| it.track.is_some() || note.replaces.contains(&it.id));
             let playbook = playbook.filter(|it| it.routine.is_none());
-            note.published = playbook.flat_map(|it| it.content.lines()).map(|it| lines::body(it).into()).collect();
+            note.published = playbook.flat_map(|it| it.content.lines()).map(|it| line_body(it).into()).collect();
             refuse_corrected(note, known, &change.old)?;
             refuse_faulty_lines(note, checker.reflection, &change.old)?;
         }

@@ -1,16 +1,15 @@
 //! Keeps the playbook's checks, which feedback has taught, within their room and from losing a line.
 
+use folklore_ingest::lines;
+use folklore_run_log::Inquiry;
+
 use super::{
     MAX_CHECK_CHARS,
     room::{self, Room},
 };
-use crate::learning::{
-    lines,
-    run_log::source::Inquiry,
-    writer::{
-        input::JobInput,
-        reflection::{Change, Checked, KnownLesson, Note, Operation, Reflection},
-    },
+use crate::{
+    input::JobInput,
+    reflection::{Change, Checked, KnownLesson, Note, Operation, Reflection},
 };
 
 /// A model counts characters badly, so the checks are refused only well above the size that it is told.

@@ -3,13 +3,12 @@
 //! The team's word and users' complaints get different headings. All of a run's own text is quoted, so none of it can
 //! pose as either.
 
-use crate::learning::{
-    render::{WHOLE, quoted, shortened},
-    run_log::grade::{CaseGrade, Complaint},
-    writer::{
-        job_context::ShownRun,
-        reflection::{KnownLesson, runs::render_correction},
-    },
+use folklore_model_jobs::{WHOLE, quoted, shortened};
+use folklore_run_log::{CaseGrade, Complaint};
+
+use crate::{
+    job_context::ShownRun,
+    reflection::{KnownLesson, runs::render_correction},
 };
 
 /// For the reason of a run that has passed. That of a failure is shown whole.

@@ -1,22 +1,20 @@
 //! Shows the writer the whole playbook, and after it the agent's other lessons, which the playbook must not contradict.
 
+use folklore_api::ApiResult;
 use folklore_fixes::tags::Tags;
 use folklore_protocol::Outcome;
+use folklore_recall::{Candidate, PLAYBOOK_TRACK};
+use folklore_scope::{Host, PLACED_TAG};
+use folklore_scripts::routine::named_hosts;
 use folklore_store::{catalogue::RemoteHits, lesson_class::Classified};
 
 use super::{Playbook, places};
 use crate::{
-    api::ApiResult,
-    learning::writer::{
-        input::JobInput,
-        known::{KnownLessons, LessonSelection},
-        modes::rules,
-        reflection::{KnownLesson, RemovedRule, Replaceable},
-        visits::Visits,
-    },
-    recall::{Candidate, rules::PLAYBOOK_TRACK},
-    scope::{Host, PLACED_TAG},
-    scripts::routine::named_hosts,
+    input::JobInput,
+    known::{KnownLessons, LessonSelection},
+    modes::rules,
+    reflection::{KnownLesson, RemovedRule, Replaceable},
+    visits::Visits,
 };
 
 const MAX_OTHER_LESSONS: usize = 8;

@@ -2,7 +2,7 @@
 //!
 //! Eight runs without a grade each list the tables before they query `yard_jobs_v2`. No single run shows that this
 //! recurs, so the writer reads them together, and stores "Repairs are in `yard_jobs_v2`; query it at once". The
-//! playbook consists of ordinary [rules](super::rules) with a tag, and they are stored and merged as those are.
+//! playbook consists of ordinary [rules](crate::modes::rules) with a tag, and they are stored and merged as those are.
 //!
 //! The same call reads all [feedback] on the agent's runs. It mends what is to blame, or writes a *check*: a part of the
 //! playbook that has room of its own, and says what to verify before some call.
@@ -21,11 +21,11 @@ mod routines;
 mod runs;
 mod signals;
 
-pub(in crate::learning::writer) use self::routines::is_valid_edit;
+pub(crate) use self::routines::is_valid_edit;
 use super::{Mode, rules};
 
-/// The characters of all lessons of one [place](crate::scope::Place). An agent pays for them in each request.
-pub(crate) const MAX_CHARS: usize = 6_000;
+/// The characters of all lessons of one place. An agent pays for them in each request.
+pub const MAX_CHARS: usize = 6_000;
 /// The characters of an agent's checks. They take none of that room, so no line that saves a turn displaces one.
 const MAX_CHECK_CHARS: usize = 9_000;
 /// The size that a writer aims at where routines do much of what the text would describe.

@@ -8,14 +8,13 @@ mod tests;
 
 use std::{collections::BTreeSet, time::Duration};
 
+use folklore_pacing::timing;
+
 use super::{
     RUNS_OF_CALL,
     signals::{Kind, stopped_script},
 };
-use crate::{
-    learning::writer::evidence::{EvidenceEntry, MAX_HOLD_MS},
-    timing,
-};
+use crate::evidence::{EvidenceEntry, MAX_HOLD_MS};
 
 const FIRST_CALL_RUNS: usize = 5;
 /// The runs between two calls double up to this number.

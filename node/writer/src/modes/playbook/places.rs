@@ -2,17 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use folklore_formats::brief;
+use folklore_model_jobs::tool_of;
+use folklore_recall::is_usual;
+use folklore_scope::{Host, Place};
+
 use crate::{
-    learning::{
-        obstacle::tool_of,
-        writer::{
-            reflection::{KnownLesson, Note, Reflection},
-            visits::Visits,
-        },
-    },
-    privacy::sanitize::brief,
-    recall::run_places::is_usual,
-    scope::{Host, Place},
+    reflection::{KnownLesson, Note, Reflection},
+    visits::Visits,
 };
 
 /// A place as the writer names it in its answer.

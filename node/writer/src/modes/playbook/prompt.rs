@@ -3,8 +3,11 @@
 
 use std::collections::BTreeMap;
 
+use folklore_model_jobs::{PromptBudget, Transcript, TurnLimits, TurnWriter, Turns, WHOLE, quoted, shortened};
 use folklore_models::chat::Prompt;
 use folklore_protocol::Outcome;
+use folklore_run_log::Inquiry;
+use folklore_scope::Place;
 
 use super::{
     CHARS_BESIDE_ROUTINES, FEEDBACK_RUN_BYTES, MAX_CHARS, MAX_CHECK_CHARS, MAX_CODE_CHARS, Playbook, RUN_BYTES,
@@ -14,19 +17,10 @@ use super::{
     runs::EARLIER_RUNS,
 };
 use crate::{
-    learning::{
-        render::{PromptBudget, Transcript, TurnLimits, TurnWriter, Turns, WHOLE, quoted, shortened},
-        run_log::source::Inquiry,
-        writer::{
-            input::JobInput,
-            job_context::ShownRun,
-            reflection::{
-                INSTRUCTIONS_BYTES, KnownLesson, Prompts, Reflection, Sections, removed, runs::describe_grade,
-            },
-            visits::Visits,
-        },
-    },
-    scope::Place,
+    input::JobInput,
+    job_context::ShownRun,
+    reflection::{INSTRUCTIONS_BYTES, KnownLesson, Prompts, Reflection, Sections, removed, runs::describe_grade},
+    visits::Visits,
 };
 
 /// Even one or two runs may have this room.

@@ -1,12 +1,11 @@
 //! Keeps what a place holds within a limit.
 
+use folklore_scope::Place;
+
 use super::places;
 use crate::{
-    learning::writer::{
-        reflection::{Checked, KnownLesson, Note, Operation, Reflection},
-        visits::Visits,
-    },
-    scope::Place,
+    reflection::{Checked, KnownLesson, Note, Operation, Reflection},
+    visits::Visits,
 };
 
 pub(super) struct Room<'a> {

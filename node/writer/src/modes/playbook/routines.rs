@@ -2,10 +2,20 @@
 
 use std::{collections::BTreeSet, sync::LazyLock};
 
+use folklore_api::SCRIPT_TOOL;
+use folklore_formats::brief;
+use folklore_model_jobs::tool_of;
+use folklore_privacy::{
+    placeholder,
+    routine::{all_words, wordings},
+};
 use folklore_protocol::{
     MAX_CONTENT_BYTES, MAX_TASK_BYTES,
     canonical::{Lines, normalise},
 };
+use folklore_recall::{MAX_ROUTINES, PLAYBOOK_TRACK};
+use folklore_scope::{Host, Place};
+use folklore_scripts::routine::{self, strings};
 use regex::Regex;
 use serde::Deserialize;
 use serde_json::{Map, Value};
@@ -15,25 +25,8 @@ use super::{
     room::{self, Room},
 };
 use crate::{
-    learning::{
-        obstacle::tool_of,
-        writer::{
-            reflection::{
-                Change, Checked, Checker, Example, KnownLesson, LessonShape, MASK, Note, Operation, Reflection,
-            },
-            visits::Visits,
-        },
-    },
-    privacy::sanitize::{
-        brief, placeholder,
-        routine::{all_words, wordings},
-    },
-    recall::{MAX_ROUTINES, rules::PLAYBOOK_TRACK},
-    scope::{Host, Place},
-    scripts::{
-        SCRIPT_TOOL,
-        routine::{self, strings},
-    },
+    reflection::{Change, Checked, Checker, Example, KnownLesson, LessonShape, MASK, Note, Operation, Reflection},
+    visits::Visits,
 };
 
 /// No agent reads the code, so a place may exceed the size that its writer is told by more than its text may.
@@ -101,7 +94,7 @@ pub(super) fn operation(checker: &Checker<'_>, change: &Change<'_>) -> Result<Op
 }
 
 /// Whether a routine still passes these checks after some edits. Its place follows from its tools, so it may gain none.
-pub(in crate::learning::writer) fn is_valid_edit(routine: &Note, edited: &Note, shown: &Reflection) -> bool {
+pub(crate) fn is_valid_edit(routine: &Note, edited: &Note, shown: &Reflection) -> bool {
     check_fields(edited, &shown.known).is_ok()
         && check_hosts(&edited.text, shown).is_ok()
         && named_tools(&edited.text, shown).is_subset(&named_tools(&routine.text, shown))

@@ -6,7 +6,13 @@ use std::{
     time::Duration,
 };
 
+use folklore_api::{ApiResult, SCRIPT_TOOL};
+use folklore_config::induction::DEFAULT_PROMPT_BYTES;
+use folklore_ingest::Ingest;
+use folklore_model_jobs::{Induction, shortened, tool_of};
 use folklore_protocol::{Lesson, Outcome};
+use folklore_recall::PLAYBOOK_TRACK;
+use folklore_run_log::{CaseSource, Inquiry, RunTools};
 use folklore_store::run::Run;
 
 use super::{
@@ -15,28 +21,14 @@ use super::{
     signals,
 };
 use crate::{
-    api::ApiResult,
-    config::induction::DEFAULT_PROMPT_BYTES,
-    learning::{
-        ingest::Ingest,
-        live_run::RunTools,
-        obstacle::tool_of,
-        render::shortened,
-        run_log::source::{CaseSource, Inquiry},
-        worker::Induction,
-        writer::{
-            case::CapturedRun,
-            evidence::{Evidence, EvidenceEntry, Habit, State},
-            input::JobInput,
-            interest::is_worth_reflection,
-            job_context::PassedOver,
-            modes::rules,
-            run_selection::{Burst, RunSelection},
-            terms::Frequencies,
-        },
-    },
-    recall::rules::PLAYBOOK_TRACK,
-    scripts::SCRIPT_TOOL,
+    case::CapturedRun,
+    evidence::{Evidence, EvidenceEntry, Habit, State},
+    input::JobInput,
+    interest::is_worth_reflection,
+    job_context::PassedOver,
+    modes::rules,
+    run_selection::{Burst, RunSelection},
+    terms::Frequencies,
 };
 
 /// With fewer calls, a run that went well has no way to shorten.

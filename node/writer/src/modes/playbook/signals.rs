@@ -6,13 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_fixes::failure;
+use folklore_model_jobs::{has_obstacle, is_bare_message, is_refusal};
 use folklore_protocol::Outcome;
 use folklore_store::run::Step;
 
-use crate::learning::{
-    obstacle::{has_obstacle, is_bare_message, is_refusal},
-    writer::{input::JobInput, short_hash},
-};
+use crate::{input::JobInput, lesson_writer::short_hash};
 
 /// So many equal calls with equal results are a loop.
 const MIN_REPEATS: usize = 3;

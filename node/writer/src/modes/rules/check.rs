@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::Rules;
-use crate::learning::writer::{
+use crate::{
     input::JobInput,
     reflection::{
         Action, AnswerForm, Change, Checker, Checks, KnownLesson, LessonShape, Limits, NOT_DISPUTABLE, NOT_RETIRABLE,

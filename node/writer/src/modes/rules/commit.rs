@@ -1,29 +1,24 @@
 //! What a rule has beyond any other lesson: its tags, its support, and its links to many runs.
 
+use folklore_api::ApiResult;
+use folklore_ingest::{ProjectLesson, Replaced, Role, SourceId, WaitingLesson};
 use folklore_protocol::{BankId, Evidence, LessonId, MAX_INJECTED, MAX_TAGS};
+use folklore_recall::{
+    CORRECTED_TAG, DISAGREEMENT_TAG, MERGED_TAG, PLAYBOOK_TRACK, REVISED_IN_DISPUTE_TAG, recovered_tag, relearned_tag,
+    restored_from, reversals_tag,
+};
+use folklore_run_log::{CaseSource, Inquiry};
+use folklore_scope::Place;
 use folklore_store::lesson_class::LessonMark;
 
 use super::{Rules, support};
 use crate::{
-    api::ApiResult,
-    learning::{
-        ingest::{SourceId, WaitingLesson},
-        run_log::source::{CaseSource, Inquiry},
-        teaching::{ProjectLesson, Replaced, Role},
-        writer::{
-            commit::{Background, Commits, Committer},
-            input::JobInput,
-            job_context::ShownRun,
-            known::KnownLessons,
-            ledger::{self, Ledger},
-            reflection::{Answered, Note, Operation},
-        },
-    },
-    recall::rules::{
-        CORRECTED_TAG, DISAGREEMENT_TAG, MERGED_TAG, PLAYBOOK_TRACK, REVISED_IN_DISPUTE_TAG, recovered_tag,
-        relearned_tag, restored_from, reversals_tag,
-    },
-    scope::Place,
+    commit::{Background, Commits, Committer},
+    input::JobInput,
+    job_context::ShownRun,
+    known::KnownLessons,
+    ledger::{self, Ledger},
+    reflection::{Answered, Note, Operation},
 };
 
 /// The replaced rules that a new one has tags for. The others get only a claim.

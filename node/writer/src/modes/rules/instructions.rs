@@ -1,14 +1,12 @@
 //! Chooses the instructions from the files in `prompts/`, by the runs' grades and the state of the rules.
 
+use folklore_model_jobs::has_obstacle;
 use folklore_protocol::Outcome;
+use folklore_run_log::Inquiry;
 
-use crate::learning::{
-    obstacle::has_obstacle,
-    run_log::source::Inquiry,
-    writer::{
-        input::JobInput,
-        reflection::{PASSED, RECOVERED, REVISION, Reflection},
-    },
+use crate::{
+    input::JobInput,
+    reflection::{PASSED, RECOVERED, REVISION, Reflection},
 };
 
 /// So many of the latest runs are also counted by themselves, because a long record would hide a recent fall.

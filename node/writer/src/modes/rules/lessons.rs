@@ -2,17 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use folklore_api::ApiResult;
+use folklore_recall::{Candidate, may_be_persons_word, redacted};
 use folklore_store::{catalogue::RemoteHits, lesson_class::Classified};
 
 use super::Rules;
 use crate::{
-    api::ApiResult,
-    learning::writer::{
-        input::JobInput,
-        known::{KnownLessons, LessonSelection},
-        reflection::{BetterVersion, FormerVersion, KnownLesson, RemovedRule, Replaceable},
-    },
-    recall::{Candidate, redacted, results::may_be_persons_word},
+    input::JobInput,
+    known::{KnownLessons, LessonSelection},
+    reflection::{BetterVersion, FormerVersion, KnownLesson, RemovedRule, Replaceable},
 };
 
 impl LessonSelection for Rules {
@@ -48,11 +46,7 @@ impl LessonSelection for Rules {
     }
 }
 
-pub(in crate::learning::writer::modes) fn may_rewrite(
-    known: &KnownLessons,
-    input: &JobInput,
-    candidate: &Candidate,
-) -> bool {
+pub(in crate::modes) fn may_rewrite(known: &KnownLessons, input: &JobInput, candidate: &Candidate) -> bool {
     let source = &input.source;
     let Candidate { lesson, standing, bank } = candidate;
     let library = known.ingest.library();

@@ -2,7 +2,7 @@
 //!
 //! An agent replaces a part that is 85 days old, and its grader expects a repair. The window adds a pass at 20 days and
 //! a failure at 70, and the writer stores the rule "Repair a part that is over 50 days old". Another site has meanwhile
-//! stored a rule for the same claims. [`Merges`](crate::learning::writer::Merges) finds the pair, and queues the same
+//! stored a rule for the same claims. [`Merges`](crate::Merges) finds the pair, and queues the same
 //! job without a new run.
 
 mod check;
@@ -17,7 +17,7 @@ mod rule_test;
 mod runs;
 mod support;
 
-pub(in crate::learning::writer) use self::runs::fill_history;
+pub(crate) use self::runs::fill_history;
 pub(super) use self::{
     lessons::may_rewrite,
     runs::{attach, readable},

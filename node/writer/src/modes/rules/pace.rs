@@ -11,14 +11,13 @@ mod tests;
 
 use std::time::Duration;
 
+use folklore_pacing::timing;
+
 use crate::{
-    learning::writer::{
-        evidence::{DAY_MS, EvidenceEntry, MAX_HOLD_MS, MAX_RUNS_OF_AGENT},
-        reading_plan::MAX_CASES_OF_CALL,
-        run_selection::Burst,
-        terms::Terms,
-    },
-    timing,
+    evidence::{DAY_MS, EvidenceEntry, MAX_HOLD_MS, MAX_RUNS_OF_AGENT},
+    reading_plan::MAX_CASES_OF_CALL,
+    run_selection::Burst,
+    terms::Terms,
 };
 
 const MIN_PAUSE_MS: u64 = 15_000;

@@ -3,10 +3,9 @@
 //! A new run is added whole, or waits for the next call. Earlier runs share the rest, and are shortened before they are
 //! left out. Each run is charged its [allowance], and the caller measures the prompt that results.
 
-use crate::learning::{
-    render::{DETAILS, Detail, MIN_SHARED_BYTES, corrected_details},
-    writer::{job_context::ShownRun, reflection::runs::render_remarks},
-};
+use folklore_model_jobs::{DETAILS, Detail, MIN_SHARED_BYTES, corrected_details};
+
+use crate::{job_context::ShownRun, reflection::runs::render_remarks};
 
 /// Earlier runs are shortened until so many fit. Shortening them further could cost the facts that decided them.
 const WANTED_EARLIER_RUNS: usize = 16;

@@ -4,17 +4,15 @@ use super::{
     Rules, instructions,
     packing::{self, Layout},
 };
+use folklore_model_jobs::{Detail, PromptBudget};
 use folklore_models::chat::Prompt;
+use folklore_run_log::Inquiry;
 
-use crate::learning::{
-    render::{Detail, PromptBudget},
-    run_log::source::Inquiry,
-    writer::{
-        input::JobInput,
-        job_context::{MAX_ATTEMPTS, ShownRun},
-        reflection::{
-            INSTRUCTIONS_BYTES, KnownLesson, LESSONS_BYTES, Prompts, Reflection, Replaceable, Sections, removed, runs,
-        },
+use crate::{
+    input::JobInput,
+    job_context::{MAX_ATTEMPTS, ShownRun},
+    reflection::{
+        INSTRUCTIONS_BYTES, KnownLesson, LESSONS_BYTES, Prompts, Reflection, Replaceable, Sections, removed, runs,
     },
 };
 

@@ -2,11 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use crate::learning::{
-    ingest::SourceId,
-    run_log::source::{CaseSource, Relearning},
-    writer::evidence::{Evidence, EvidenceEntry, MAX_COMPARED, MAX_READ_BYTES, State, by_relevance},
-};
+use folklore_ingest::SourceId;
+use folklore_run_log::{CaseSource, Relearning};
+
+use crate::evidence::{Evidence, EvidenceEntry, MAX_COMPARED, MAX_READ_BYTES, State, by_relevance};
 
 /// The runs that earlier calls have read, and that a call shows again. The prompt may lack their rules, and a writer
 /// that adds those again must keep operations for the new runs.

@@ -1,4 +1,4 @@
-//! Gives an import's rules their first record, from the cases that were [kept from the writer](crate::learning::writer::held_out).
+//! Gives an import's rules their first record, from the cases that were [kept from the writer](crate::held_out).
 //!
 //! The last of the import's jobs about an agent goes on as the test, because the queue lets a job that is retried fall
 //! behind later ones. The model answers the cases with the rules, and code compares the answers and counts them.
@@ -7,21 +7,17 @@ mod call;
 
 use std::collections::BTreeSet;
 
+use folklore_api::{ApiResult, HeldOutCases};
+use folklore_ingest::{Reflected, SourceId};
+use folklore_model_jobs::{Completion, JobMaterial, LoadedJob, ModelCalls, ModelError};
 use folklore_protocol::{BankId, LessonId, Outcome};
+use folklore_recall::redacted;
+use folklore_run_log::{CaseSource, HeldOut};
+use folklore_stats::{BankLesson, RunKey};
 use folklore_store::storage::jobs::JobId;
 use futures::future::BoxFuture;
 
-use crate::{
-    api::{ApiResult, HeldOutCases},
-    learning::{
-        ingest::{Reflected, SourceId},
-        run_log::source::{CaseSource, HeldOut},
-        worker::{Completion, JobMaterial, LoadedJob, ModelCalls, ModelError},
-        writer::{LessonWriter, case::is_masked, held_out::right_answer, input::JobInput},
-    },
-    recall::redacted,
-    stats::run_ledger::{BankLesson, RunKey},
-};
+use crate::{LessonWriter, case::is_masked, held_out::right_answer, input::JobInput};
 
 /// The room for the rules. The import's own come first.
 const RULES_BYTES: usize = 48_000;
@@ -97,12 +93,7 @@ impl LoadedJob for TestJob {
 
 impl LessonWriter {
     /// A test without its rules, which is enough for an estimate. `cases` has those that `held_out` names.
-    pub(in crate::learning::writer) fn test_of(
-        &self,
-        source: &CaseSource,
-        held_out: &HeldOut,
-        cases: Vec<JobInput>,
-    ) -> RuleTest {
+    pub(crate) fn test_of(&self, source: &CaseSource, held_out: &HeldOut, cases: Vec<JobInput>) -> RuleTest {
         let mut test = RuleTest {
             source: source.clone(),
             held_out: held_out.clone(),
@@ -128,11 +119,7 @@ impl LessonWriter {
     }
 
     /// `None` unless the job has no cases left but those to test.
-    pub(in crate::learning::writer) fn load_test(
-        &self,
-        input: &JobInput,
-        subject: &JobMaterial,
-    ) -> ApiResult<Option<TestJob>> {
+    pub(crate) fn load_test(&self, input: &JobInput, subject: &JobMaterial) -> ApiResult<Option<TestJob>> {
         let Some(held_out) = input.source.cases_to_test() else { return Ok(None) };
         let test = self.test_with_rules(input, held_out)?;
         Ok(Some(TestJob {
@@ -208,12 +195,7 @@ impl LessonWriter {
     }
 
     /// Durably notes what `import --list` says about the cases.
-    pub(in crate::learning::writer) fn note_held_out(
-        &self,
-        job: &CaseSource,
-        held_out: &HeldOut,
-        totals: HeldOutCases,
-    ) -> ApiResult<()> {
+    pub(crate) fn note_held_out(&self, job: &CaseSource, held_out: &HeldOut, totals: HeldOutCases) -> ApiResult<()> {
         let Some(stamp_ms) = job.import_stamp_ms else { return Ok(()) };
         Ok(self.queue.import_history().note_held_out(stamp_ms, held_out.name(), totals)?)
     }

@@ -6,7 +6,12 @@ use std::{
     time::Duration,
 };
 
+use folklore_api::ApiResult;
+use folklore_ingest::{Ingest, SourceId};
+use folklore_model_jobs::Induction;
 use folklore_protocol::{Lesson, LessonId, Outcome};
+use folklore_recall::kind_of_work::work_tags;
+use folklore_run_log::{CaseSource, Inquiry};
 use folklore_store::run::Run;
 
 use super::{
@@ -15,25 +20,16 @@ use super::{
     relearning,
 };
 use crate::{
-    api::ApiResult,
-    learning::{
-        ingest::{Ingest, SourceId},
-        run_log::source::{CaseSource, Inquiry},
-        worker::Induction,
-        writer::{
-            case::CapturedRun,
-            evidence::{
-                Evidence, EvidenceEntry, MAX_COMPARED, MAX_READ_BYTES, MAX_RUNS_OF_AGENT, State, by_relevance,
-                read_window, take_attempts,
-            },
-            input::JobInput,
-            job_context::Kinship,
-            reading_plan::MAX_CASES_OF_CALL,
-            run_selection::RunSelection,
-            terms::Terms,
-        },
+    case::CapturedRun,
+    evidence::{
+        Evidence, EvidenceEntry, MAX_COMPARED, MAX_READ_BYTES, MAX_RUNS_OF_AGENT, State, by_relevance, read_window,
+        take_attempts,
     },
-    recall::kind_of_work::work_tags,
+    input::JobInput,
+    job_context::Kinship,
+    reading_plan::MAX_CASES_OF_CALL,
+    run_selection::RunSelection,
+    terms::Terms,
 };
 
 /// A call is rare if its unread runs reach back over this part of a window, and over [`MIN_RARE_RUNS`]. It then reads
@@ -144,7 +140,7 @@ fn fill_from_live_runs(evidence: &Evidence, input: &mut JobInput) -> ApiResult<(
 }
 
 /// Adds some imported cases to an input as its new runs. If they are few, the agent's earlier runs follow.
-pub(in crate::learning::writer) fn fill_history<'e>(
+pub(crate) fn fill_history<'e>(
     evidence: &'e Evidence,
     input: &mut JobInput,
     mut cases: Vec<&'e EvidenceEntry>,
@@ -167,7 +163,7 @@ pub(in crate::learning::writer) fn fill_history<'e>(
 }
 
 /// The first of some runs whose files are not too large to read together.
-pub(in crate::learning::writer::modes) fn readable<'e>(
+pub(in crate::modes) fn readable<'e>(
     runs: impl Iterator<Item = &'e EvidenceEntry>,
 ) -> impl Iterator<Item = &'e EvidenceEntry> {
     let mut bytes = 0;
@@ -179,7 +175,7 @@ pub(in crate::learning::writer::modes) fn readable<'e>(
 
 /// Reads the chosen runs into `input`, with the lessons that the new ones were given their tools, and the
 /// latest system prompt.
-pub(in crate::learning::writer::modes) fn attach(
+pub(in crate::modes) fn attach(
     evidence: &Evidence,
     input: &mut JobInput,
     own: Option<&EvidenceEntry>,

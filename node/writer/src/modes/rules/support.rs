@@ -5,14 +5,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use folklore_ingest::{Ingest, SourceId};
 use folklore_protocol::{AuthorId, BankId, LessonId};
 
-use crate::learning::{
-    ingest::{Ingest, SourceId},
-    writer::{
-        commit::Committer,
-        reflection::{Answered, KnownLesson, Note},
-    },
+use crate::{
+    commit::Committer,
+    reflection::{Answered, KnownLesson, Note},
 };
 
 pub(super) fn count(committer: &Committer, Answered { shown, .. }: &Answered, note: &Note) -> u32 {

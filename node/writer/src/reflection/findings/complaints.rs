@@ -3,17 +3,17 @@
 use std::collections::HashSet;
 
 use folklore_fixes::is_rejected_call;
+use folklore_ingest::{
+    SourceId,
+    lines::{has_phrase, words},
+};
+use folklore_model_jobs::Voice;
 
 use super::{
     Backing, Finding,
     runs::{RunRef, runs_of},
 };
-use crate::learning::{
-    lines::{has_phrase, words},
-    render::Voice,
-    source_id::SourceId,
-    writer::reflection::Reflection,
-};
+use crate::reflection::Reflection;
 
 /// The letters and digits without which evidence proves nothing.
 const MIN_EVIDENCE_CHARS: usize = 6;

@@ -1,10 +1,10 @@
 //! Decides which changes of an answer wait for the operator.
 
+use folklore_ingest::lines;
+use folklore_recall::line_body;
+
 use super::{Backing, Finding, Hold, HoldReason, complaints::ComplaintPhrases};
-use crate::learning::{
-    lines,
-    writer::reflection::{LessonShape, Note, Reflection},
-};
+use crate::reflection::{LessonShape, Note, Reflection};
 
 /// The holds of a note that [names](Note::findings) its findings.
 pub(super) fn of_note(shown: &Reflection, note: &Note, points: &[Finding], phrases: &ComplaintPhrases) -> Vec<Hold> {
@@ -50,8 +50,8 @@ pub(super) fn of_note(shown: &Reflection, note: &Note, points: &[Finding], phras
 
 /// The lines of a note that none of the agent's lessons has.
 fn new_lines(shown: &Reflection, note: &Note) -> Vec<String> {
-    let known = Vec::from_iter(shown.known.iter().flat_map(|known| known.content.lines()).map(lines::body));
+    let known = Vec::from_iter(shown.known.iter().flat_map(|known| known.content.lines()).map(line_body));
     let words = note.words();
-    let is_new = |line: &&str| !known.contains(&lines::body(line)) && !note.published.iter().any(|it| it == line);
+    let is_new = |line: &&str| !known.contains(&line_body(line)) && !note.published.iter().any(|it| it == line);
     words.lines().filter(is_new).map(String::from).collect()
 }

@@ -1,14 +1,11 @@
 //! The part of a prompt, and of its answer's schema, that asks for findings.
 
+use folklore_ingest::Answer;
+use folklore_model_jobs::{WHOLE, quoted, schema::object, shortened};
 use serde_json::{Value, json};
 
 use super::runs::RunRef;
-use crate::learning::{
-    induction::schema::object,
-    questions::Answer,
-    render::{WHOLE, quoted, shortened},
-    writer::reflection::{Reflection, schema::list_of},
-};
+use crate::reflection::{Reflection, schema::list_of};
 
 const FINDINGS: &str = include_str!("../prompts/findings.txt");
 const FINDINGS_OF_CHECKS: &str = include_str!("../prompts/findings_of_checks.txt");

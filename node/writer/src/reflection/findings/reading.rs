@@ -3,6 +3,10 @@
 
 use std::collections::BTreeMap;
 
+use folklore_api::single_spaced;
+use folklore_ingest::lines;
+use folklore_model_jobs::shortened;
+use folklore_recall::line_body;
 use serde_json::Value;
 
 use super::{
@@ -11,14 +15,7 @@ use super::{
     holds,
     runs::{RunRef, runs_of},
 };
-use crate::{
-    api::text::single_spaced,
-    learning::{
-        lines,
-        render::shortened,
-        writer::reflection::{Operation, Reflection},
-    },
-};
+use crate::reflection::{Operation, Reflection};
 
 const MAX_FINDINGS: usize = 64;
 /// The room for a cause, and for a question.
@@ -89,7 +86,7 @@ impl<'a> StatedFindings<'a> {
             mistake: self.mistake(&value["mistake"]),
             lessons: lessons.filter(|known| known.is_shown).map(|known| known.id).collect(),
             retired: Vec::new(),
-            line: lines::body(&text(&value["line"], usize::MAX)).to_owned(),
+            line: line_body(&text(&value["line"], usize::MAX)).to_owned(),
             is_conflict: self.shown.writes_checks() && (value["conflict"] == true || value["conflict"] == "true"),
             question: text(&value["question"], TEXT_BYTES),
             backing,

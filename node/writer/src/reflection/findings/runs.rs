@@ -1,15 +1,13 @@
 //! Says which runs of a prompt have feedback, and of what kind.
 
+use folklore_ingest::SourceId;
+use folklore_model_jobs::Transcript;
 use folklore_protocol::{LessonId, Outcome};
+use folklore_run_log::{CaseGrade, Inquiry};
 
-use crate::learning::{
-    render::Transcript,
-    run_log::{grade::CaseGrade, source::Inquiry},
-    source_id::SourceId,
-    writer::{
-        input::JobInput,
-        reflection::{LessonShape, Reflection},
-    },
+use crate::{
+    input::JobInput,
+    reflection::{LessonShape, Reflection},
 };
 
 /// A run in a prompt, without a copy of its steps.

@@ -1,7 +1,10 @@
 //! Tests redaction in other scripts and languages than English. All people and secrets are invented.
 
 use super::{FLEET, assert_keeps};
-use crate::privacy::sanitize::{Strictness, correction::tests::Case, mask_prompt, placeholder};
+use crate::{
+    mask_prompt,
+    sanitize::{Strictness, correction::tests::Case, placeholder},
+};
 
 struct Language {
     name: &'static str,

@@ -1,5 +1,7 @@
+use folklore_api::RunCost;
+use folklore_formats::usage::TokenUsage;
+
 use super::{super::estimate::tests::Random, *};
-use crate::api::{RunCost, TokenUsage};
 
 fn compare(rows: &[Row], share: f64, older: usize) -> ControlComparison {
     super::compare(&samples(rows, 0.0), share, older, RISK)

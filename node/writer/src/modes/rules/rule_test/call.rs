@@ -3,16 +3,14 @@
 use std::collections::BTreeMap;
 
 use folklore_formats::table::is_same_answer;
+use folklore_model_jobs::{
+    ModelCalls, ModelError, ModelQuestion, PromptBudget, WHOLE, answer, quoted, schema::object, shortened,
+};
 use folklore_models::chat::{Prompt, Schemas};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{RuleTest, Score, Scores};
-use crate::learning::{
-    induction::{answer, schema::object},
-    render::{PromptBudget, WHOLE, quoted, shortened},
-    worker::{self, ModelCalls, ModelError, ModelQuestion},
-};
 
 const INSTRUCTIONS_BYTES: usize = 48_000;
 const TASK_BYTES: usize = 16_000;
@@ -61,7 +59,7 @@ impl ModelQuestion for TestQuestion<'_> {
 
 impl RuleTest {
     pub(super) async fn ask(&self, calls: &ModelCalls<'_>) -> Result<Scores, ModelError> {
-        worker::ask(calls, &mut TestQuestion { test: self, shown: 0 }).await?.map_err(|problem| {
+        folklore_model_jobs::ask(calls, &mut TestQuestion { test: self, shown: 0 }).await?.map_err(|problem| {
             ModelError::NoVerdict(format!("{problem}. The import's rules have no record from its unread cases"))
         })
     }

@@ -1,0 +1,23 @@
+//! Runs agents' scripts round by round, each in a process of its own. The agent's client makes the calls.
+
+#![allow(missing_docs, reason = "the crate is internal, and a comment must say more than a name does")]
+
+mod account;
+mod inner_steps;
+mod judgement;
+mod permissions;
+mod processes;
+mod recent;
+mod report_files;
+pub mod routine;
+mod service;
+pub mod source;
+
+pub use self::{
+    account::{trouble_in, without_account},
+    inner_steps::{INNER_MARK, ScriptReport, is_inner},
+    permissions::gate_of,
+    processes::ENGINE_ARGUMENT,
+    routine::RoutineVersion,
+    service::Scripts,
+};
