@@ -305,7 +305,7 @@ impl Conversations {
             append(file, event, vec![entry])?;
         }
         // A lesson's trial keeps the call that has failed.
-        let masked = without_passwords(&event, file.session(), file.session().steps);
+        let masked = without_passwords(event, file.session(), file.session().steps);
         let masked_call = masked.as_ref().and_then(tool_call);
         let (mut reply, entries) = self.injector.inject(file.session(), event, masked_call.as_ref().or(call));
         self.receipts.keep_context(event, &mut reply, &entries);

@@ -102,7 +102,7 @@ pub use reasoning_traces::REASONING_TRACE;
 pub use routine::{UnstorableCode, storable_code};
 pub use spelling::dropped_characters;
 pub use split::MAX_VALUE_BYTES;
-pub use walk::{Found, MAX_WALK_DEPTH, MAX_WALK_FILES, expand};
+pub use walk::{Found, expand};
 pub use {
     checkout::is_checkout, folklore::EXPORTED, paths::file_name, session::session_id, value::brief,
     walk::expand_with_notes,

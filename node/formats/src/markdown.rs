@@ -82,7 +82,7 @@ const PERSONAL_HEADINGS: [&str; 2] = ["user profile", "user preferences"];
 
 /// Whether the path is that of a note.
 #[must_use]
-pub fn is_named_as_note(path: &Path) -> bool {
+pub(crate) fn is_named_as_note(path: &Path) -> bool {
     let name = file_name(path);
     let dir = path.parent().unwrap_or(path);
     let is_client_dir = |dir: &Path| CLIENT_DIRS.iter().any(|name| dir.ends_with(name));

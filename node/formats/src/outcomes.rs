@@ -13,9 +13,9 @@ pub use crate::verdict::verdict_words;
 pub(super) use row::{is_verdict_column, verdict_in};
 
 use super::{
-    MAX_WALK_DEPTH, MAX_WALK_FILES,
     paths::{file_name, has_extension},
     session,
+    walk::{MAX_WALK_DEPTH, MAX_WALK_FILES},
 };
 use crate::{ImportNotes, NoteKind, answers::compare, error::TableError, verdict::Label};
 use folklore_store::run::{Run, RunOutcome};
@@ -31,7 +31,7 @@ use std::{
 use walkdir::WalkDir;
 
 /// Bytes of a label table. A row is about 100 bytes; this is for half a million of them.
-pub const MAX_TABLE_BYTES: u64 = 64 * 1024 * 1024;
+pub(crate) const MAX_TABLE_BYTES: u64 = 64 * 1024 * 1024;
 
 /// Why a label table cannot be used.
 #[derive(Debug, thiserror::Error)]

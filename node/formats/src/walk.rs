@@ -17,9 +17,9 @@ use std::{
 use walkdir::WalkDir;
 
 /// Maximum directory depth of a walk.
-pub const MAX_WALK_DEPTH: usize = 32;
+pub(crate) const MAX_WALK_DEPTH: usize = 32;
 /// Maximum number of files per call: ten times the largest public collection of trajectories.
-pub const MAX_WALK_FILES: usize = 200_000;
+pub(crate) const MAX_WALK_FILES: usize = 200_000;
 
 const UNKNOWN_FORMAT: &str = "not a known format";
 const FOREIGN_FOLDER: &str = "dependencies, test data or build output; name a folder to import it";

@@ -1,7 +1,7 @@
 //! Reads a zip archive like a directory, or as an Inspect `.eval` log. Nothing is extracted to disk.
 
 use super::{
-    FileError, FileSummary, Found, Item, MAX_WALK_FILES, ReadOptions, Sink,
+    FileError, FileSummary, Found, Item, ReadOptions, Sink,
     error::{ArchiveError, ItemError},
     file_name,
     harbor::TrialFile,
@@ -10,6 +10,7 @@ use super::{
     parts::Parts,
     read_source,
     reader::Reader,
+    walk::MAX_WALK_FILES,
 };
 use crate::{ImportNotes, RunDetails};
 use folklore_store::run::one_line;

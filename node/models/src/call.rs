@@ -215,7 +215,7 @@ impl Service {
 
     /// The same service, from which no longer answers are read.
     #[must_use]
-    pub fn reading_at_most(self, bytes: usize) -> Self {
+    pub(crate) fn reading_at_most(self, bytes: usize) -> Self {
         Self { max_answer: bytes.min(MAX_ANSWER_BYTES), ..self }
     }
 
@@ -263,7 +263,7 @@ impl Service {
     ///
     /// # Errors
     /// When there is no usable answer after the last try.
-    pub async fn post_while<A: DeserializeOwned>(
+    pub(crate) async fn post_while<A: DeserializeOwned>(
         &self,
         path: &str,
         body: &impl Serialize,

@@ -14,7 +14,7 @@ use libp2p::{Multiaddr, multiaddr::Protocol};
 use super::identity::{PeerKey, from_peer_id, to_peer_id};
 
 /// Maximum length of an address in bytes. A DNS name has at most 253 and a peer id 52.
-pub const MAX_ADDRESS_TEXT: usize = 512;
+pub(crate) const MAX_ADDRESS_TEXT: usize = 512;
 
 /// Maximum number of addresses tried per name and per dial.
 pub const MAX_ADDRESSES: usize = 16;
@@ -120,7 +120,7 @@ impl Address {
     }
 
     /// Whether it is a QUIC address.
-    pub fn is_quic(&self) -> bool {
+    pub(crate) fn is_quic(&self) -> bool {
         self.transport == Transport::Quic
     }
 

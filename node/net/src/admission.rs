@@ -29,7 +29,7 @@ use super::{
 };
 
 /// The id of the stream protocol. Messages are versioned inside the frames.
-pub const PROTOCOL: StreamProtocol = StreamProtocol::new("/folklore/1");
+pub(crate) const PROTOCOL: StreamProtocol = StreamProtocol::new("/folklore/1");
 
 /// Maximum number of inbound streams queued per connection. A peer opens one per session.
 const MAX_WAITING_STREAMS: usize = 4;

@@ -44,7 +44,7 @@ const QUERY_TIMEOUT: Duration = Duration::from_secs(30);
 const PROVIDER_TTL: Duration = Duration::from_secs(24 * 3600);
 
 /// Maximum number of public banks that are announced.
-pub const MAX_PUBLISHED: usize = 64;
+pub(crate) const MAX_PUBLISHED: usize = 64;
 
 /// Maximum number of concurrent address lookups.
 const MAX_LOOKUPS: usize = 16;

@@ -95,7 +95,8 @@ pub struct NetworkHandle {
 
 impl NetworkHandle {
     /// This node's public key.
-    pub fn local_peer(&self) -> PeerKey {
+    #[cfg(test)]
+    pub(crate) fn local_peer(&self) -> PeerKey {
         self.local
     }
 

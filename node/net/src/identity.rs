@@ -18,7 +18,7 @@ pub fn peer_id_text(key: &PeerKey) -> String {
 }
 
 /// The public key, and so the peer, that belongs to an ed25519 secret seed.
-pub fn peer_of_secret(secret: &[u8; 32]) -> Option<PeerKey> {
+pub(crate) fn peer_of_secret(secret: &[u8; 32]) -> Option<PeerKey> {
     from_peer_id(&keypair(secret)?.public().to_peer_id())
 }
 

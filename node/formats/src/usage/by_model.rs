@@ -135,7 +135,7 @@ impl UsageByModel {
     }
 
     /// Adds tokens of `model`, which is empty if it is not known.
-    pub fn add_model(&mut self, model: &str, tokens: TokenUsage) {
+    pub(crate) fn add_model(&mut self, model: &str, tokens: TokenUsage) {
         self.sum += tokens;
         self.assign(ServedBy { model: checked_name(model), tier: None }, tokens);
     }

@@ -47,7 +47,7 @@ impl TokenUsage {
 
     /// The same counts, with `all` of the input written to a cache, and `long` of that for an hour or longer.
     #[must_use]
-    pub fn with_cache_writes(self, all: u64, long: u64) -> Self {
+    pub(crate) fn with_cache_writes(self, all: u64, long: u64) -> Self {
         let cache_write_tokens = all.min(self.input_tokens.saturating_sub(self.cached_input_tokens));
         Self { cache_write_tokens, long_cache_write_tokens: long.min(cache_write_tokens), ..self }
     }

@@ -4,9 +4,10 @@ use futures::{AsyncReadExt as _, AsyncWriteExt as _, StreamExt as _};
 use libp2p::{Multiaddr, PeerId, Stream, Swarm, SwarmBuilder, noise, swarm::SwarmEvent, tcp, yamux};
 
 use super::{
-    super::{DisconnectReason, PROTOCOL, identity},
+    super::{DisconnectReason, identity},
     *,
 };
+use crate::admission::PROTOCOL;
 
 /// A libp2p peer that speaks our protocol by hand: it has a session with `node` whose stream from itself is given.
 struct Rogue {

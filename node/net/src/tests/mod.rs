@@ -25,7 +25,7 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 
-use super::{DialTarget, Network, NetworkConfig, NetworkEvent, NetworkHandle, PeerKey, SendError};
+use super::{DialTarget, Network, NetworkConfig, NetworkEvent, NetworkHandle, event::SendError, identity::PeerKey};
 
 /// The upper bound of every wait. Only a failing test, or a very busy machine, comes near it.
 const PATIENCE: Duration = Duration::from_secs(40);

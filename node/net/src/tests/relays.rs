@@ -193,7 +193,7 @@ async fn redialling_absent_members_does_not_use_up_the_circuits_to_live_ones() {
     let mut relay = relay(9, 1 << 20).await;
     let (one, mut two, address) = hidden_pair(&mut relay).await;
     let through_relay = |peer| DialTarget { peer: Some(peer), addresses: vec![address.clone()] };
-    let absent = crate::peer_of_secret(&[3; 32]).expect("a key");
+    let absent = crate::identity::peer_of_secret(&[3; 32]).expect("a key");
     for _ in 0..70 {
         two.handle().dial(through_relay(absent)).expect("a sound target");
         let error = two.dial_failed().await.to_string();

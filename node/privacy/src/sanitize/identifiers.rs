@@ -24,7 +24,7 @@ mod word_key;
 
 use std::{collections::HashSet, ops::Range, sync::Arc};
 
-pub(crate) use self::{memo::RunMemo, short_ids::ids_in_code};
+pub(crate) use self::memo::RunMemo;
 use self::{
     memo::RunReading,
     run_words::{Reader, RunWords, is_among_upper_case, may_begin_with_name, significant_digits},

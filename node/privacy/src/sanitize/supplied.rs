@@ -15,11 +15,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use folklore_fixes::failure;
 use folklore_store::{redact::Allow, run::Step};
 
-pub(crate) use self::{
-    answers::{AnsweredCase, Answers},
-    notes::NoteSubject,
-    recent::{RecentValue, RecentValues},
-};
+pub(crate) use self::{answers::Answers, notes::NoteSubject};
 use self::{
     failed_login::FailedLogin,
     values::{MIN_REPEATED_BYTES, Values, is_vocabulary},
