@@ -1,26 +1,16 @@
-//! The Folklore node: the daemon and the `folklore` command.
+//! The `folklore` command. [`cli`] has the subcommands, of which `demo` and `backtest` have modules of their own.
 //!
-//! `docs/internals/architecture.md` describes the parts. Each imports only from those listed after it.
+//! The rest of a node is in the crates below `node/`, which `docs/internals/architecture.md` describes:
 //!
-//! | part | job |
+//! | area | crates |
 //! | --- | --- |
-//! | [`cli`], `demo`, `backtest` | the subcommands |
-//! | [`daemon`] | starts and stops everything below |
-//! | `migrations` | converts what earlier releases have left in a home |
-//! | `interfaces` | HTTP, MCP, hooks and the gateway |
-//! | `memory` | answers requests about lessons and runs, by combining the parts below |
-//! | `conversations` | follows what an agent does, and replies with lessons and requests |
-//! | `advisor` | decides what a run is given at each event |
-//! | `sharing` | invitations, teams, git mailboxes and files |
-//! | `learning` | turns runs and conversations into lessons |
-//! | `mistakes` | gives each mistake one identity at all sites, and counts whether it comes back |
-//! | `recall` | chooses the lessons that an agent gets |
-//! | `precedents` | keeps graded cases, and counts their answers for a task |
-//! | `scripts` | runs an agent's script, and the routines that it calls |
-//! | `banks` | this node's banks, and their replication |
-//!
-//! All of them build on `stats`, `config`, [`embedding`], `scope`, `privacy`, `workspace`, `packages`,
-//! `environment`, `host`, [`api`], `activity` and `timing`.
+//! | the daemon and its API | `daemon`, `api`, `api-server`, `api-handlers`, `listener`, `dashboard` |
+//! | beside an agent | `hooks`, `gateway`, `client`, `events` |
+//! | following a run | `event-handlers`, `run-lifecycle`, `run-log`, `scripts`, `script-engine` |
+//! | choosing what an agent gets | `recall`, `precedents`, `embedding`, `transformer` |
+//! | learning | `writer`, `model-jobs`, `ingest`, `mistakes`, `safety-checks`, `models`, `formats` |
+//! | replication | `banks`, `sharing`, `net` |
+//! | foundations | `config`, `scope`, `privacy`, `workspace`, `stats`, `pacing` |
 
 mod backtest;
 pub mod cli;

@@ -1,8 +1,11 @@
-//! The services for lessons and runs, which answer a request by combining banks, recall, learning and conversations.
+//! Answers the API's requests about lessons, runs and banks, by combining the crates that store, recall and learn.
 //!
-//! Each service is a struct in its own module and holds only the handles that it needs. `services` wires them together
-//! with those of the other parts, and [`Memory`] holds them all. A call succeeds only once its effect is durable, and
-//! disk access runs on blocking threads.
+//! Each service, such as `lessons`, `runs`, `grades` or `import`, is a struct in its own module and holds only the
+//! handles that it needs. [`Services`] wires them together, and [`Memory`] is the handle on all of them. A call
+//! succeeds only once its effect is durable, and disk access runs on blocking threads.
+//!
+//! The request and response types belong in `api`, routes and permissions in `api-server`, and the handling of hook and
+//! gateway events in `event-handlers`.
 
 #![allow(missing_docs, reason = "the crate is internal, and a comment must say more than a name does")]
 

@@ -1,8 +1,4 @@
-//! The services for lessons and runs, which answer a request by combining banks, recall, learning and conversations.
-//!
-//! Each service is a struct in its own module and holds only the handles that it needs. `services` wires them together
-//! with those of the other parts, and [`Memory`] holds them all. A call succeeds only once its effect is durable, and
-//! disk access runs on blocking threads.
+//! [`Memory`], the handle through which the API's routes reach the services.
 
 use std::{sync::Arc, time::Duration};
 

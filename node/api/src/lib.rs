@@ -1,4 +1,5 @@
-//! Request, response and error types shared by the CLI and the HTTP API.
+//! The request, response and error types that the CLI and the HTTP API share, with a module for each topic. The routes
+//! are in `api-server`, and the code that answers a request is in `api-handlers`.
 //!
 //! Their JSON is a stable interface: fields may be added but never renamed. Requests reject unknown fields, so a
 //! misspelt option is an error. Responses ignore them, so an older client works with a newer node.

@@ -1,7 +1,10 @@
-//! This node's banks, and their replication to connected peers.
+//! Keeps this node's banks, and replicates them to connected peers.
 //!
-//! The [`engine`] drives the protocol with the real network, store and clock. [`service`] resolves and creates banks,
-//! within the [`visibility`] of a caller. The other modules read from banks and peers for the parts above.
+//! The [`engine`] drives the protocol with the real network, store and clock. [`Banks`] resolves and creates banks,
+//! within the [`View`] of a caller. [`Peers`], [`Members`] and [`RemoteRuns`] read from banks and peers for other
+//! crates, and [`ThreadStore`] keeps threads.
+//!
+//! The transport is in `net`. Invitations, git mailboxes and bundles belong in `sharing`.
 
 #![allow(missing_docs, reason = "the crate is internal, and a comment must say more than a name does")]
 

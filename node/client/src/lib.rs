@@ -1,4 +1,15 @@
-//! Reaches a daemon from another process, and starts or replaces it.
+//! Reaches a daemon from another process, and queues the events that cannot be delivered.
+//!
+//! | part | job |
+//! | --- | --- |
+//! | [`Client`], [`Remote`] | call the HTTP API of a local or remote daemon |
+//! | [`detach`], [`outdated`] | start a daemon in the background, and replace an outdated one |
+//! | [`Delivery`] | posts an event, and queues it if a later attempt may succeed |
+//! | [`Relay`] | delivers the events of a long-running process, such as the gateway |
+//! | [`DeliveryProgress`] | accounts for events that reach neither the daemon nor a queue |
+//! | [`DeferredCommands`] | repeats commands that could not reach the daemon from an agent's sandbox |
+//!
+//! The hook formats of particular coding agents belong in `hooks`, and the events' types in `events`.
 
 #![allow(missing_docs, reason = "the crate is internal, and a comment must say more than a name does")]
 

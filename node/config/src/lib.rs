@@ -1,8 +1,11 @@
-//! A daemon's configuration: flags over variables over `folklore.toml`.
+//! A node's settings, and the files of its data directory. Flags override variables, which override `folklore.toml`.
 //!
 //! A setting is a field of a section (see `declare`). `schema` lists the sections, `layer` reads each source, and
 //! `sources` merges them. [`Config`] is the typed result, which a [`home::Home`] carries to the daemon. See
 //! `docs/reference/configuration.md`.
+//!
+//! `joined_mailbox` and `mailbox_location` record which git mailboxes a home has joined. Syncing them belongs in
+//! `sharing`.
 
 #![allow(missing_docs, reason = "the crate is internal, and a comment must say more than a name does")]
 

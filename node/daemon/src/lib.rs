@@ -1,5 +1,10 @@
-//! The daemon's lifecycle: opens the home, starts the store, engine, network and HTTP API, and shuts them down in
-//! order.
+//! Starts and stops a daemon.
+//!
+//! [`run`] is the whole lifecycle. `migrations` converts what earlier releases have left in a home, `peering` starts
+//! the network, and [`Provision`] joins the bank and enables the tokens that the configuration names.
+//!
+//! Routes belong in `api-server`, and the services in `api-handlers`. Launching a daemon from another process belongs
+//! in `client`.
 
 #![allow(missing_docs, reason = "the crate is internal, and a comment must say more than a name does")]
 

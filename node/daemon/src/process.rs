@@ -1,5 +1,4 @@
-//! The daemon's lifecycle: opens the home, starts the store, engine, network and HTTP API, and shuts them down in
-//! order.
+//! Opens the home, starts the store, engine, network and HTTP API, and shuts them down in order.
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 

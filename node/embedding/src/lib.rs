@@ -3,11 +3,8 @@
 //! Lessons are embedded in the background and queries on demand. Until nearly all lessons are embedded, or while the
 //! service is unreachable, recall falls back to the built-in embedder and reports that it did.
 //!
-//! When one service replaces another, the previous service and its stored vectors serve queries during the migration.
-//! Unused vectors are deleted afterwards.
-//!
-//! The work queue is implicit: it is the set of lessons with no vector in the [catalogue](folklore_store::catalogue).
-//! It therefore survives a crash and cannot diverge from the store.
+//! [`Embedding`] does that work through an [`EmbedderBackend`], and [`reranker`] provides the model that re-ranks the
+//! best hits. The HTTP clients of services are in `models`, and local inference is in `transformer`.
 
 #![allow(missing_docs, reason = "the crate is internal, and a comment must say more than a name does")]
 

@@ -1,7 +1,4 @@
-//! Runs a second embedder beside the built-in one: a service or a [`local`] model.
-//!
-//! Lessons are embedded in the background and queries on demand. Until nearly all lessons are embedded, or while the
-//! service is unreachable, recall falls back to the built-in embedder and reports that it did.
+//! [`Embedding`], which keeps the second embedder's vectors up to date.
 //!
 //! When one service replaces another, the previous service and its stored vectors serve queries during the migration.
 //! Unused vectors are deleted afterwards.

@@ -1,9 +1,11 @@
-//! The daemon's side of an agent's conversation: records what the agent does, learns from it, and injects lessons.
+//! The daemon's side of an agent's conversation: records its events, learns from them, and replies with lessons.
 //!
-//! Hooks and the gateway send the same neutral [`Event`], or leave it in the [`Spool`] if the daemon does not answer.
-//! The service folds the events of a conversation into a `session`, and reads no path that a client names.
+//! [`Conversations`] folds the events of a conversation into its session in the run log, and reads no path that a
+//! client names. [`Gateways`] tracks the daemon's gateways, `receipt_log` stores their receipts, and `traces` keeps
+//! OpenTelemetry traces until their spans are complete. See `docs/concepts/learning.md#hooks`.
 //!
-//! Conversations are kept in the run log. See `docs/concepts/learning.md#hooks`.
+//! The events' types belong in `events`. What conversations share with runs that the API records belongs in
+//! `run-lifecycle` and `run-log`.
 
 #![allow(missing_docs, reason = "the crate is internal, and a comment must say more than a name does")]
 

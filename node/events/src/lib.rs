@@ -1,4 +1,13 @@
-//! events
+//! The events that hooks and gateways send to a daemon, and their replies.
+//!
+//! | part | job |
+//! | --- | --- |
+//! | [`Event`], [`EventReply`] | one event of a conversation, in the same form for every agent |
+//! | [`EventBatch`], [`ConversationEnd`] | the events of one model request, and the end of a conversation |
+//! | [`Receipt`] | what a gateway has added to a request |
+//! | [`Spool`], [`StandbyFiles`] | the events and briefings that wait on disk for when the daemon does not answer |
+//!
+//! Both sides depend on this crate. Sending an event belongs in `client`, and acting on it in `event-handlers`.
 
 #![allow(missing_docs, reason = "the crate is internal, and a comment must say more than a name does")]
 

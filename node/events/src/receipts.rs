@@ -4,6 +4,8 @@
 //! of the conversation contains the reply, and so leads to the receipt. The daemon does not interpret keys.
 //!
 //! A receipt refers to its texts by id. Only the daemon stores texts, when it gives them, so a caller cannot plant one.
+//!
+//! This module has the types. The daemon's `receipt_log` is in `event-handlers`.
 
 use std::collections::BTreeMap;
 

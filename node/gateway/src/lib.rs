@@ -10,6 +10,9 @@
 //! `proxy` takes each request along this path. Only its `queue` and its `standby` briefings are on disk. Callers'
 //! headers go from `access` to `upstream` and nowhere else.
 //!
+//! The gateway reaches the daemon through the crate `client`. What the daemon does with an event belongs in
+//! `event-handlers`.
+//!
 //! # Vocabulary
 //!
 //! - The *upstream* is the model server. A *call* is one request to it, read as *turns* that are alike for all APIs.

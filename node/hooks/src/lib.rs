@@ -1,9 +1,10 @@
-//! The hook process of a coding agent. See `docs/concepts/learning.md#hooks`.
+//! The hook process of a coding agent, and its installers. See `docs/concepts/learning.md#hooks`.
 //!
-//! `client` handles one hook call, and `agent` turns its JSON into the neutral events of `folklore_event_handlers`.
-//! `relay` takes the events of a long-running process, such as the gateway. Both hand them to `delivery`, which posts
-//! each to a local or remote daemon and, depending on the `outcome`, leaves it in a `queue`. `progress` accounts
-//! for what reaches neither.
+//! [`client`] handles one hook call, and `agent` turns its JSON into the neutral types of the crate `events`. `sandbox`
+//! has what differs in a CI job. `install` registers the hooks and the MCP server with a coding agent.
+//!
+//! Posting and queueing events belongs in the crate `client`, which the gateway uses too. The daemon's side is in
+//! `event-handlers`.
 
 #![allow(missing_docs, reason = "the crate is internal, and a comment must say more than a name does")]
 

@@ -1,19 +1,13 @@
-//! The ingest pipeline: redact, extract, deduplicate, commit.
+//! Redacts, deduplicates, signs and stores new lessons and finished runs.
 //!
 //! Every lesson and finished run that this node writes passes through here, whether it comes from `teach`, `end`,
-//! `import`, `induce`, a model job or a hook. [`Pipeline`] drives the stages: [`redaction`], [`extract`], [`dedup`] and
-//! [`writer`]. All calls block, and a success is durable.
+//! `import`, `induce`, a model job or a hook. `pipeline` drives the stages: `redaction`, `extract`, `dedup` and
+//! `writer`. The *extractor* finds the fixes of errors without a model. All calls block, and a success is durable.
 //!
-//! [`Ingest`] itself signs and commits. Each other job has a type that borrows it:
+//! [`Ingest`] is the entry point. [`Teacher`] decides what a lesson confirms or replaces, and [`waiting`] keeps the
+//! lessons that need a person's review.
 //!
-//! | type | job |
-//! | --- | --- |
-//! | [`Redaction`] | takes a run's values out of its lessons |
-//! | [`RunIngest`] | stores finished runs, with what the extractor learns from them |
-//! | [`Results`] | counts runs for their lessons, and publishes the totals |
-//! | [`Examples`], [`Pooling`] | keep graded answers, and share them |
-//! | [`Revisions`], [`ProposedRemovals`] | sign the changes of rules |
-//! | [`WriteTokens`] | limits what a token's holder may claim |
+//! Having a model draft lessons belongs in the crate `writer`, and the queue of its calls in `model-jobs`.
 
 #![allow(missing_docs, reason = "the crate is internal, and a comment must say more than a name does")]
 

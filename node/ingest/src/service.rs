@@ -1,10 +1,4 @@
-//! The ingest pipeline: redact, extract, deduplicate, commit.
-//!
-//! Every lesson and finished run that this node writes passes through here, whether it comes from `teach`, `end`,
-//! `import`, `induce`, a model job or a hook. [`Pipeline`] drives the stages: [`redaction`], [`extract`], [`dedup`] and
-//! [`writer`]. All calls block, and a success is durable.
-//!
-//! [`Ingest`] itself signs and commits. Each other job has a type that borrows it:
+//! The entry points of [`Ingest`]. It signs and commits by itself, and each other job has a type that borrows it:
 //!
 //! | type | job |
 //! | --- | --- |

@@ -1,4 +1,10 @@
-//! listener
+//! Accepts HTTP connections for the API and the gateway, with TLS, limits and host checks.
+//!
+//! [`bind()`] listens on loopback, [`RemoteListener`] for other machines, and [`ProxyListener`] for the gateway.
+//! [`connections`] is the accept loop, [`Hosts`] checks `Host` and `Origin`, and [`LimitedBody`] bounds a request's
+//! body.
+//!
+//! Routes and tokens belong in `api-server` and `gateway`.
 
 #![allow(missing_docs, reason = "the crate is internal, and a comment must say more than a name does")]
 

@@ -2,8 +2,8 @@
 //!
 //! The writer asks for the [known](Mistakes::known) mistakes, and [records](Mistakes::record) what each run that it has
 //! read got wrong. That goes into this site's `journal`, which never leaves the site. The journal's totals are
-//! published as [entries](crate::recall::mistake_records) by comparing them with what the bank has, so a crash only
-//! delays them. A [`Ledger`] is a pure function of all sites' entries.
+//! published as entries by comparing them with what the bank has, so a crash only delays them. A [`Ledger`] is a pure
+//! function of all sites' entries. The entries' format is in `recall`, and the model's prompts are in `writer`.
 //!
 //! # Example
 //!

@@ -1,4 +1,17 @@
-//! model-jobs
+//! The durable queue of calls to a language model, and the prompts of induction.
+//!
+//! A *job* is a durable request that a model read a run. In *induction*, the model draws lessons from a run's outcome
+//! without seeing the current lessons.
+//!
+//! | module | job |
+//! | --- | --- |
+//! | `job_plan` | [`plan_jobs`] decides which jobs a run gets |
+//! | `worker` | runs the queue within a budget, retries, and [asks](ask) the model a [`ModelQuestion`] |
+//! | `render` | fits runs into a prompt |
+//! | [`induction`] | has the prompts and checks of induction |
+//!
+//! What a job reads and how its answer changes the lessons belongs in `writer`, which implements [`JobLoader`]. Storing
+//! a lesson belongs in `ingest`, and the HTTP clients in `models`.
 
 #![allow(missing_docs, reason = "the crate is internal, and a comment must say more than a name does")]
 

@@ -1,4 +1,5 @@
-//! Precedents: how often each answer was right in the earlier cases that share a task's words.
+//! Keeps graded cases, and counts *precedents*: how often each answer was right in the earlier cases that share a
+//! task's words.
 //!
 //! They are the second form of [examples](folklore_store::example), made from the same situations and given by the same
 //! advisor. An agent reads only its own task's words, and labels:
@@ -10,11 +11,14 @@
 //!
 //! | step | module | what it does |
 //! | --- | --- | --- |
-//! | keep | `store`, `log`, `limits` | has a [`Case`] for each graded run, in private files |
+//! | keep | `store`, `log`, `limits` | has a `Case` for each graded run, in private files |
 //! | pool | `pool`, `pooled`, `set_aside` | adds the other sites' cases, and leaves out those that a rollback has undone |
 //! | find | `words`, `shelf`, `search` | groups the cases by the words that they share with a task |
 //! | count | `tally`, `accuracy` | counts their answers, and stops where that predicts nothing |
 //! | show | `disclosure`, `line`, `replies` | leaves out what may be another customer's text |
+//!
+//! [`Precedents`] is the entry point. Making a case from a graded run belongs in `ingest`, and giving precedents to a
+//! run in `run-lifecycle`.
 
 #![allow(missing_docs, reason = "the crate is internal, and a comment must say more than a name does")]
 

@@ -1,20 +1,4 @@
-//! Precedents: how often each answer was right in the earlier cases that share a task's words.
-//!
-//! They are the second form of [examples](folklore_store::example), made from the same situations and given by the same
-//! advisor. An agent reads only its own task's words, and labels:
-//!
-//! ```text
-//! | Larkspur Holdings: Tipping 4
-//! | Parks Capital: changed to Fees 3 (before that: Main Contractor 15)
-//! ```
-//!
-//! | step | module | what it does |
-//! | --- | --- | --- |
-//! | keep | `store`, `log`, `limits` | has a [`Case`] for each graded run, in private files |
-//! | pool | `pool`, `pooled`, `set_aside` | adds the other sites' cases, and leaves out those that a rollback has undone |
-//! | find | `words`, `shelf`, `search` | groups the cases by the words that they share with a task |
-//! | count | `tally`, `accuracy` | counts their answers, and stops where that predicts nothing |
-//! | show | `disclosure`, `line`, `replies` | leaves out what may be another customer's text |
+//! [`Precedents`], through which other crates keep, find and erase a site's cases.
 
 use std::{collections::BTreeSet, path::Path, time::Duration};
 

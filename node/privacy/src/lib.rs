@@ -1,5 +1,8 @@
 //! Decides what a lesson may say, and who may read it. See `docs/concepts/security.md`.
 //!
+//! [`run_policy`], [`sanitize`] and [`readers`] make the decisions. Applying them to a lesson that is about to be
+//! stored belongs in `ingest`.
+//!
 //! # Vocabulary
 //!
 //! - A *caller* is whom an agent works for. If that is a customer, the lessons of the run must lose the caller's data.
@@ -20,7 +23,7 @@
 //! 1. [`run_policy::RunPolicy`] takes every caller of a gateway for a customer.
 //! 2. The bank's strictness is `Identifiers`, so [`sanitize`] finds the name and the order's id in the draft. "Damaged
 //!    parcel" and "reserve account" are ordinary words, and may stay.
-//! 3. `learning` objects, and the model answers "Book a damaged parcel to the reserve account".
+//! 3. The crate `writer` objects, and the model answers "Book a damaged parcel to the reserve account".
 //! 4. That text loses nothing, so it is stored and reaches the other sites. Had the model insisted on the name, the
 //!    lesson would wait on this node for a person's review.
 

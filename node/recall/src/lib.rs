@@ -1,5 +1,8 @@
 //! Chooses the lessons that an agent is given. Every output that is meant for agents passes [`Eligibility`].
 //!
+//! Deciding which search an event calls for belongs in `run-lifecycle`, and remembering what a run was given in
+//! `run-log`.
+//!
 //! # Vocabulary
 //!
 //! - The [`Library`] reads this node's lessons. Nothing here writes a lesson.

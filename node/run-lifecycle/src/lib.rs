@@ -1,4 +1,9 @@
-//! run-lifecycle
+//! Decides what a run is given at each event, and what its end writes, whichever route has recorded it.
+//!
+//! The [`Advisor`] chooses the searches for an [`Occasion`], and renders their results. [`end_run`] ends a run, and
+//! also takes a grade that comes after the end. The routes in `event-handlers` and `api-handlers` call both.
+//!
+//! Searching and filtering lessons belongs in `recall`, and a run's stored state in `run-log`.
 
 #![allow(missing_docs, reason = "the crate is internal, and a comment must say more than a name does")]
 

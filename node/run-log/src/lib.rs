@@ -8,6 +8,12 @@
 //! | its [`case`] for the writer, which refers to its steps | yes | yes |
 //!
 //! Peers are served from the bank alone, so no peer request can reach these files.
+//!
+//! [`RunLog`] has the files, and a [`LiveRun`] is one open run. An *episode* ([`episodes`]) is an error that recurred
+//! or was overcome. The agent at work is asked for its lesson.
+//!
+//! Choosing lessons belongs in `recall`. Deciding what a run gets at an event, and ending it, belongs in
+//! `run-lifecycle`.
 
 #![allow(missing_docs, reason = "the crate is internal, and a comment must say more than a name does")]
 

@@ -1,13 +1,4 @@
-//! What this node keeps of each run, as the typed entries of the store's [run log](folklore_store::run_log).
-//!
-//! | entries | of a conversation | of a recorded or imported run |
-//! | --- | --- | --- |
-//! | its steps and its outcome | yes | no: the bank has them, because peers may fetch them |
-//! | its [`setup`], its usage, what it was given and its scripts' calls: a [`session`] | yes | while a recorded run is open, in a second file |
-//! | its [`feedback`] | yes | yes |
-//! | its [`case`] for the writer, which refers to its steps | yes | yes |
-//!
-//! Peers are served from the bank alone, so no peer request can reach these files.
+//! [`RunLog`], which reads, writes and deletes the files of runs, and the ids that name those files.
 
 use std::{
     path::Path,

@@ -2,8 +2,10 @@
 //! In a bank whose owner allows it, the members share this work in [`panels`], and sign what they find harmless. There,
 //! the [`judge`] also shares such holds, and clears those that prose caused.
 //!
-//! The rules know English and the words of commands, whereas a model reads any wording. Screening needs no durable
-//! queue, because the lessons that have no verdict are its queue.
+//! [`Screening`] runs this work, `incoming` finds the lessons, and `check` tests the model before its verdicts count.
+//!
+//! The rules that hold a lesson without a model belong in `recall`. They know English and the words of commands,
+//! whereas a model reads any wording.
 
 #![allow(missing_docs, reason = "the crate is internal, and a comment must say more than a name does")]
 

@@ -1,9 +1,5 @@
-//! Has the configured model judge the lessons of other nodes, in the background. That can only add a hold.
-//! In a bank whose owner allows it, the members share this work in [`panels`], and sign what they find harmless. There,
-//! the [`judge`] also shares such holds, and clears those that prose caused.
-//!
-//! The rules know English and the words of commands, whereas a model reads any wording. Screening needs no durable
-//! queue, because the lessons that have no verdict are its queue.
+//! [`Screening`], the background task that has the model judge lessons. It needs no durable queue, because the lessons
+//! that have no verdict are its queue.
 
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 

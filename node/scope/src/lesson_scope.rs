@@ -1,4 +1,4 @@
-//! Where a lesson applies, as its author says. See `docs/concepts/delivery.md`.
+//! A lesson's [`Scope`], and the tags and `not_when` lines in which it is stored.
 //!
 //! | part | tag | line in `not_when` |
 //! | --- | --- | --- |

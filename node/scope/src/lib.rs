@@ -1,18 +1,9 @@
-//! Where a lesson applies, as its author says. See `docs/concepts/delivery.md`.
+//! Describes where a lesson applies, as its author says. See `docs/concepts/delivery.md`.
 //!
-//! | part | tag | line in `not_when` |
-//! | --- | --- | --- |
-//! | paths | `scope:paths` | ``outside the paths `web/**`, `*.css` `` |
-//! | operating system | `scope:os:macos` | `on a system other than macOS` |
-//! | package | `scope:package` | ``in a project without `pypi:httpx >=0.28` `` |
-//! | all of a team's repositories | `scope:team`, beside the tag of the project that it comes from | |
-//! | personal | `scope:personal` | |
-//! | a playbook's host | `scope:placed`, `scope:host:shop.example` | |
-//! | a playbook's tools | `scope:placed`, `scope:tool:read_query`, `scope:definitions:` and a hash | |
-//! | the tools of a host's routine | `scope:calls:` and their fingerprints | |
+//! `lesson_scope` has a lesson's `Scope`, and the table of its stored tags. Its parts are in `pattern`, `os`,
+//! `packages`, `host`, `tools` and [`personal`]. [`environment`] names the environment of a run.
 //!
-//! Released nodes ignore these tags, but show `not_when` with every kind of lesson, and never merge lessons that differ
-//! in it. The tags and lines are stored in signed lessons, so their spelling is fixed.
+//! Reading a user's project belongs in `workspace`, and filtering lessons by their scope in `recall`.
 
 #![allow(missing_docs, reason = "the crate is internal, and a comment must say more than a name does")]
 

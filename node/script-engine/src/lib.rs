@@ -3,6 +3,8 @@
 //! QuickJS is written in C, and a routine may come from another site. So each script has a process of its own, which
 //! calls [`serve`]. An [`Engine`] is the parent's handle on that process, and its [`Gate`] checks each call. The script
 //! makes no call itself, and has no files, network, clock or randomness.
+//!
+//! Managing the scripts of a node, and reading routines from lessons, belongs in `scripts`.
 
 mod engine;
 mod gate;

@@ -1,4 +1,4 @@
-//! Runs agents' scripts round by round, each in a process of its own. The agent's client makes the calls.
+//! [`Scripts`], which starts and resumes scripts, and keeps the reports of those that have ended.
 
 use std::{
     collections::HashMap,

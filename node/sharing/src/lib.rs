@@ -1,8 +1,10 @@
-//! How a bank reaches other people.
+//! Shares a bank with other people, through invitations, git mailboxes and files.
 //!
 //! [`invitations`], [`joining`], [`governance`] and [`rotation`] manage a bank's members. [`teams`] and [`community`]
 //! keep a bank in a git [`mailbox`], and [`transfer`] carries it in a file. A [`playbook_folder`] has a project's rules
 //! for people to edit, and [`playbook_publishing`] gives a public bank the playbook of tools and hosts.
+//!
+//! Replication between connected peers belongs in `banks`.
 
 #![allow(missing_docs, reason = "the crate is internal, and a comment must say more than a name does")]
 

@@ -1,6 +1,10 @@
-//! Bounded counters: [`errors`] counts what agents run into, [`usage`] is saved for `folklore stats`, [`run_ledger`] has
-//! the outcomes of runs with their lessons, [`cost`] adds up one run, [`ended_runs`] gives pass rates and costs, and
-//! [`metrics`] is served to Prometheus.
+//! Counts the errors, outcomes and costs of runs, in bounded counters.
+//!
+//! [`errors`] counts what agents run into, [`usage`] is saved for `folklore stats`, [`run_ledger`] has the outcomes of
+//! runs with their lessons, [`cost`] adds up one run, [`ended_runs`] gives pass rates and costs, and [`metrics`] is
+//! served to Prometheus.
+//!
+//! Answering a request for statistics belongs in `api-handlers`.
 
 #![allow(missing_docs, reason = "the crate is internal, and a comment must say more than a name does")]
 

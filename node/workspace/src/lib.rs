@@ -1,5 +1,7 @@
-//! What Folklore reads from a user's machine: the [`project`] that a folder belongs to, its [`notes`], the files that
-//! a call has [`touched`], and the folders and transcripts of [`coding_agents`].
+//! Reads a user's machine: the [`project`] that a folder belongs to, its [`Dependencies`] and [`notes`], the files that
+//! a call has [`touched`], and the folders and transcripts of `coding_agents`.
+//!
+//! Parsing a transcript belongs in `formats`, and changing a coding agent's settings in `hooks`.
 
 #![allow(missing_docs, reason = "the crate is internal, and a comment must say more than a name does")]
 

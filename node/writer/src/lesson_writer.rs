@@ -1,15 +1,4 @@
-//! The *writer*: a model that reads runs and writes lessons. Every job takes the same steps, and its [mode](modes)
-//! supplies what differs.
-//!
-//! | step | where | what happens |
-//! | --- | --- | --- |
-//! | queue | [`Intake`] | a [`CapturedRun`] is kept as *evidence*, and gets a job now, later or never |
-//! | choose | [`job`], [`Evidence`], [`KnownLessons`] | the job's *window* is filled with other runs, and with lessons |
-//! | render | [`reflection`], `render` | they are fitted into a prompt |
-//! | ask, check | [`asking`] | the model answers, and gets an objection if it must |
-//! | redact, commit | [`commit`] | its lessons are stored, and linked to their runs |
-//!
-//! All calls block, except those to the model.
+//! [`LessonWriter`], which opens the writer's state and holds its parts together.
 
 use std::{path::Path, sync::Arc, time::Duration};
 

@@ -3,13 +3,36 @@
 //!
 //! | step | where | what happens |
 //! | --- | --- | --- |
-//! | queue | [`Intake`] | a [`CapturedRun`] is kept as *evidence*, and gets a job now, later or never |
-//! | choose | [`job`], [`Evidence`], [`KnownLessons`] | the job's *window* is filled with other runs, and with lessons |
-//! | render | [`reflection`], [`render`](super::render) | they are fitted into a prompt |
+//! | queue | `Intake` | a [`CapturedRun`] is kept as *evidence*, and gets a job now, later or never |
+//! | choose | [`job`], `Evidence`, `KnownLessons` | the job's *window* is filled with other runs, and with lessons |
+//! | render | [`reflection`], `render` in `model-jobs` | they are fitted into a prompt |
 //! | ask, check | [`asking`] | the model answers, and gets an objection if it must |
 //! | redact, commit | [`commit`] | its lessons are stored, and linked to their runs |
 //!
 //! All calls block, except those to the model.
+//!
+//! [`LessonWriter`] holds these parts together. The queue, its budget and its retries belong in `model-jobs`.
+//! Redacting, deduplicating and signing the drafts of every author belongs in `ingest`. See
+//! `docs/concepts/learning.md`.
+//!
+//! # Vocabulary
+//!
+//! - A *run* is an agent's work on one task. Its *grade* has an outcome, and perhaps a *correction*, which says what
+//!   would have been right.
+//! - The writer has a *mode* for each kind of learning. In a *reflection*, it sees the current lessons too, and changes
+//!   them. A lesson that it works out from many runs is a *rule*.
+//!
+//! # Example
+//!
+//! A fleet's agent books a refund to `returns`. Its grader says: "A damaged parcel is booked to the reserve account."
+//!
+//! 1. `plan_jobs` in `model-jobs` sees the correction, and plans one reflection and no induction.
+//! 2. The writer queues the job on disk. The grader gets its reply without waiting for the model.
+//! 3. The worker of `model-jobs` calls the model. The prompt has the run, its correction, the agent's earlier runs and
+//!    the current lessons.
+//! 4. The writer adds "Book damaged parcels to `reserve`". Its answer passes the checks, because it quotes the
+//!    correction and invents no command.
+//! 5. `ingest` signs and stores the lesson. Peers get it, and `recall` can select it.
 
 #![allow(missing_docs, reason = "the crate is internal, and a comment must say more than a name does")]
 

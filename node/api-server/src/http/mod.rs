@@ -4,8 +4,9 @@
 //! without parameters use `GET`, and imports stream one JSON event per line. Errors are
 //! `{"error":{"code":…,"message":…}}` with the matching HTTP status.
 //!
-//! A request passes through `connections`, then `guard`, which exchanges its token for a caller, and then its row of
-//! the table in `routes`, which checks the caller's permission, resolves its environment and calls a service.
+//! A request passes through the accept loop of the crate `listener`, then `guard`, which exchanges its token for a
+//! caller, and then its row of the table in `routes`, which checks the caller's permission, resolves its environment
+//! and calls a service.
 
 mod budget;
 mod calls;

@@ -9,9 +9,9 @@
 //!                             └── objection ←────┘  once
 //! ```
 //!
-//! Ingest never waits for a model. Each request is a job in a durable queue ([`folklore_store::storage::jobs`]) that [`worker`](crate::worker)
-//! processes. Replies are untrusted: they are size-limited, and a lesson must quote its run verbatim. Prompts are
-//! redacted before they are sent ([`folklore_models::chat`]).
+//! Ingest never waits for a model. Each request is a job in a durable queue ([`folklore_store::storage::jobs`]) that
+//! [`worker`](crate::worker) processes. Replies are untrusted: they are size-limited, and a lesson must quote its run
+//! verbatim. Prompts are redacted before they are sent ([`folklore_models::chat`]).
 
 pub mod answer;
 pub mod check;

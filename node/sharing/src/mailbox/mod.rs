@@ -4,8 +4,10 @@
 //! pushes those that the mailbox lacks. It keeps no cursor: what to push follows from comparing the store with the
 //! mailbox, so any member repairs any loss.
 //!
-//! [`Mailboxes`] has a [`MailboxLink`] for each bank, which decides when to sync. One sync is an `exchange`, which compares
-//! the store with the mailbox's `contents`. Those are read from a local `repository` by running `git`.
+//! [`Mailboxes`] has a [`MailboxLink`] for each bank, which decides when to sync. One sync is an `exchange`, which
+//! compares the store with the mailbox's `contents`. Those are read from a local `repository` by running `git`.
+//!
+//! The list of joined mailboxes and their locations are in the crate `config`.
 
 mod addresses;
 mod batch;
