@@ -26,7 +26,7 @@ use crate::{
 /// How often a run that waits looks whether it is to stop.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
-/// How a run ended.
+/// The result of one simulated run.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SimulationEnd {
     /// A digest of everything that happened.

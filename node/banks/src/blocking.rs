@@ -35,7 +35,7 @@ impl BlockingPool {
     }
 }
 
-/// Lets a limited number of blocking threads through at once.
+/// A semaphore that limits how many blocking threads work at once.
 pub struct ThreadLimit {
     free: Mutex<usize>,
     freed: Condvar,

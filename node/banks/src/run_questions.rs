@@ -18,6 +18,7 @@ use super::{grade_questions::GradeQuestion, handovers::branch_id};
 /// Keeps a [`RunFilter`] within the size of a question.
 pub const MAX_FILTER_IDS: usize = 200;
 
+/// A request about runs that one member sends to others in a survey.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum RunQuestion {
     /// Answered with a [`RunListing`].

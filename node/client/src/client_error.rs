@@ -11,6 +11,7 @@ use crate::{detach::DetachError, remote::RemoteError};
 #[error("the event has no `{0}`")]
 pub struct MissingField(pub &'static str);
 
+/// Why a hook could not read or deliver an event.
 #[derive(Debug, thiserror::Error)]
 pub enum HookClientError {
     #[error("the event is longer than {0} bytes")]

@@ -1,4 +1,4 @@
-//! Completes a `folklore teach` or `folklore rate` that an agent ran in a shell without a way to the daemon.
+//! Completes a `folklore teach` or `folklore rate` that an agent ran in a shell that cannot reach the daemon.
 //!
 //! Such a command fails, and prints a mark. The hook runs outside the agent's sandbox, and repeats the command there.
 //! It takes the words only from the `script` that the agent typed, because any file or program can print a mark. The

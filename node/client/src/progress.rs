@@ -1,4 +1,4 @@
-//! What has become of the events of one hook call, so that a call that fails or is abandoned loses nothing in silence.
+//! Tracks the delivery of one hook call's events, so that losses are reported if the call fails or is abandoned.
 //!
 //! An event that reached neither the daemon nor a queue is counted as dropped. The daemon may have answered it all the
 //! same, so its id is left in a file, from which the session's next call tells the daemon that the reply was lost.
@@ -101,7 +101,8 @@ pub enum HookExit {
     Abandoned,
 }
 
-/// Shared by the thread that works on a call and the one that may abandon it.
+/// The delivery state of one hook call's events. The thread that works on the call shares it with the one that may
+/// abandon the call.
 #[derive(Clone, Default)]
 pub struct DeliveryProgress(Arc<Mutex<State>>);
 

@@ -51,7 +51,7 @@ pub enum Posted {
     Unanswered,
 }
 
-/// A text for the model.
+/// Text that the daemon has returned for the model's context.
 #[derive(Debug, Clone)]
 pub struct ModelContext {
     /// The id for receipts.

@@ -11,6 +11,7 @@ use crate::{
     mailbox_location::MailboxLocation,
 };
 
+/// A git mailbox that this home syncs with, as `mailboxes.json` stores it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JoinedMailbox {
     /// The bank's id in hex.

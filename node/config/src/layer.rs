@@ -31,6 +31,7 @@ pub(crate) struct SourcedValue {
     pub source: SettingSource,
 }
 
+/// Where a setting's value came from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum SettingSource {
     Default,

@@ -12,6 +12,7 @@ pub const PUBLIC_SLOT: &str = "public";
 /// Keys and values of a git configuration, in the order in which they apply.
 pub type GitConfig = Vec<(String, String)>;
 
+/// The git remote and the refs that hold a mailbox.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MailboxLocation {
     /// Without credentials.

@@ -22,6 +22,7 @@ const QUERY_REST: Duration = Duration::from_secs(10);
 /// Texts per call to a local model. Shutdown waits for the current call.
 const LOCAL_BATCH: usize = 16;
 
+/// The embedding service or local model that computes vectors.
 pub enum EmbedderBackend {
     Service(Arc<RemoteEmbedder>),
     /// The model is set by [`EmbedderBackend::open`].

@@ -32,7 +32,7 @@ pub(crate) struct Messages {
     pub is_cut: bool,
 }
 
-/// A message as JSON.
+/// The position and size of one message in a request's JSON.
 pub(crate) struct MessageJson {
     /// Relative to [`Messages::start`].
     pub span: Range<usize>,

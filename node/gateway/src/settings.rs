@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+/// The options with which a gateway runs.
 pub struct GatewayOptions {
     pub bank: Option<String>,
     /// The project of requests that name none.

@@ -1,4 +1,4 @@
-//! Finds out what redaction would take from a model's lesson, before the lesson is stored.
+//! Finds out what redaction would remove from a model's lesson, before the lesson is stored.
 
 use folklore_privacy::{Redactions, Supplied, count_holes, placeholder, routine};
 use folklore_protocol::{Evidence, Lesson};
@@ -10,7 +10,7 @@ use super::{
     unattended::elide_quoted_holes,
 };
 
-/// What a lesson would lose.
+/// What redaction would remove from a lesson, and the text that would remain.
 #[derive(Debug, Clone)]
 pub struct RedactionLoss {
     /// The text that agents would get.

@@ -33,7 +33,7 @@ pub struct LoggedImport {
     pub id: u64,
     /// The timestamp of its records.
     pub stamp_ms: u64,
-    /// The bank that it named, then the local one if that got personal notes.
+    /// The import's target bank, followed by the local bank if that received personal notes.
     pub banks: Vec<BankId>,
     /// The names of its files.
     pub input: String,

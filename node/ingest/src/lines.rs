@@ -1,8 +1,8 @@
 //! Follows the lines of a list from one version to the next, so that a line that waits for a person keeps its place.
 //!
 //! The writer changes "Check the depot" to "Check the depot Vrantik". [`Rewrite::without`] gives the text that is
-//! stored meanwhile, which still has the old line. Once a person approves, [`LinePosition::insert`] puts the new line into the
-//! version that is current by then.
+//! stored meanwhile, which still has the old line. Once a person approves, [`LinePosition::insert`] puts the new line
+//! into the version that is current by then.
 
 #[cfg(test)]
 mod tests;
@@ -32,7 +32,7 @@ pub struct Rewrite<'a> {
 /// Where a line belongs in the version that was stored without it.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct LinePosition {
-    /// The lines that stand in for it. An empty range is the position of a new line.
+    /// The stored lines that it will replace. An empty range is the position of a new line.
     stand_ins: Range<usize>,
     indent: usize,
     /// The digests of the other withheld lines of its text, which may be approved first.

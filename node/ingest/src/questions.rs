@@ -49,6 +49,7 @@ pub enum Answer {
     InWords,
 }
 
+/// A stored question for the operator, with its answer once there is one.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct KeptQuestion {
     pub bank: BankId,

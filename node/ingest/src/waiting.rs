@@ -1,4 +1,4 @@
-//! Keeps the lessons that wait for a person, because their model insists on a word that redaction would take, and the
+//! Keeps the lessons that wait for review, because the model insists on a word that redaction would remove, and the
 //! doubtful lines of playbooks. Also keeps the rules among them that a person has discarded.
 //!
 //! Such a word may be a customer's. So each lesson is a private file outside the store, where no peer can reach it.

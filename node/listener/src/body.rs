@@ -18,6 +18,7 @@ const MIN_BYTES_PER_SECOND: u32 = 8 * 1024;
 const MAX_LAG: Duration = Duration::from_secs(5);
 const DISCARD_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// A handler's response, or the error with which the request is rejected.
 pub type HttpReply = Result<Response, RequestError>;
 
 #[derive(Debug, thiserror::Error)]

@@ -119,7 +119,7 @@ pub struct KnownMistake {
     pub fix_failures: u32,
 }
 
-/// Feedback on a run of this site that has changed nothing.
+/// Feedback on one of this site's runs that led to no change of a lesson, with the reason.
 pub struct IneffectiveFeedback {
     pub run: String,
     pub agent: MistakeAgent,

@@ -24,7 +24,7 @@ const SEGMENT_BYTES: u64 = 4 * 1024 * 1024;
 /// A full segment is rewritten once cases take less than one part in this many of it.
 const SPARSE_PARTS: u64 = 4;
 
-/// Where a case is.
+/// The segment and the byte range in which a case is stored.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct CasePosition {
     pub segment: u64,

@@ -1,6 +1,6 @@
 //! A case as the members of a bank exchange it: a lesson with the case marker, and a claim that gives it no support.
 //!
-//! Every release takes such a lesson for a withdrawn example, so it stores and forwards it, but never gives, lists or
+//! Every release treats such a lesson as a withdrawn example, so it stores and forwards it, but never gives, lists or
 //! reviews it. These types are a wire format: see `protocol/WIRE-FORMAT.md`.
 
 use std::fmt::Write;

@@ -16,7 +16,7 @@ use super::{
     pooled::{CaseVersion, pool_id},
 };
 
-/// A case that is kept.
+/// What is held in memory about one of this site's stored cases.
 pub struct KeptPrecedent {
     pub indexed: Arc<IndexedCase>,
     pub origin: CaseOrigin,

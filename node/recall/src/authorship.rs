@@ -17,7 +17,7 @@ const AGENT: &str = "agent";
 /// A public copy does not reveal which model a site uses.
 pub const UNNAMED_MODEL: &str = "unnamed";
 
-/// What wrote the lesson that a piece of evidence teaches.
+/// The kind of author that wrote a lesson, according to one piece of its evidence.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum LessonAuthor<'a> {
     Unknown,

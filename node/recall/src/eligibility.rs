@@ -1,5 +1,5 @@
-//! The one filter before agents: the checks that every lesson must pass, whichever search found it and whichever
-//! output would carry it.
+//! The filter between searches and agents: the checks that every lesson must pass, whichever search found it and
+//! whichever output would carry it.
 //!
 //! A lesson becomes a [`Candidate`] only if its source is trusted. It is then eligible if it is
 //! [valid](crate::validity), new to the conversation, not [held for approval](crate::approval), and not

@@ -158,7 +158,7 @@ pub enum Entry {
     Compared(SetDigest),
 }
 
-/// What an entry is about.
+/// The key of an entry. An author's later entry replaces its earlier one with the same key.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum EntrySubject {
     Name(MistakeId),

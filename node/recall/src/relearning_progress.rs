@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 const EXTENSION_KIND: u32 = 9;
 const MAX_PAYLOAD_BYTES: usize = 16;
 
-/// The order of fields is part of the format.
+/// A member's progress in relearning lost rules. The order of fields is part of the format.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct RelearningReport {
     /// The rules that the member has yet to learn again.

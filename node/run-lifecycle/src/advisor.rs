@@ -36,6 +36,7 @@ pub struct Occasion<'a> {
     pub files: Option<&'a dyn Fn() -> Vec<String>>,
 }
 
+/// How much of the briefing a run is to get.
 #[derive(PartialEq, Eq)]
 pub enum BriefingAdvice {
     Whole,

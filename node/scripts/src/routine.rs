@@ -17,7 +17,7 @@ const OBSOLETE_TAG: &str = "expires:0:needs-scripts";
 /// The bytes of a lesson's id that a call name has.
 const VERSION_BYTES: usize = 3;
 
-/// The start of a lesson's id, with which its call name ends.
+/// The first bytes of a routine's lesson id. In hex, they end its call name, as in `open_issue_3fa9c1`.
 pub type RoutineVersion = [u8; VERSION_BYTES];
 
 /// The name by which a script calls this version, such as `open_issue_3fa9c1`. So a run keeps the versions that it

@@ -1,4 +1,7 @@
-//! Works out which void versions a writer's new ones follow, so that a person's concurrent decision holds for both.
+//! Links a rule's new versions to the void versions that the same runs had supported.
+//!
+//! A person may decide about an old version while the writer learns the rule again. The link makes that decision apply
+//! to the new version too.
 
 use std::collections::BTreeMap;
 

@@ -91,7 +91,7 @@ pub(crate) struct RunPosition {
     pub number: usize,
     /// The number of the first attempt at its task, if there are several.
     pub task: Option<usize>,
-    /// It has had its turn, and is shown only for comparison.
+    /// The writer has read the run before, and sees it again only for comparison.
     pub is_earlier: bool,
     pub kinship: Kinship,
 }

@@ -36,7 +36,7 @@ const UNDER_WAY: usize = 256;
 /// How long until a full queue is tried again, milliseconds.
 const QUEUE_AGAIN_MS: u64 = 5;
 
-/// Where a node is.
+/// The process and the listening address of a node's daemon.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct NodeLocation {
     /// Its process, from when it is started.

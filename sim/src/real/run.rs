@@ -48,7 +48,7 @@ const STEP: Duration = Duration::from_millis(5);
 /// only when nothing has changed for as long.
 const LOOKS_AFTER_CHANGE: u32 = 10;
 
-/// How a run ended.
+/// The totals and the failed checks of a finished run on real daemons.
 #[derive(Debug)]
 pub(super) struct RealRunEnd {
     pub(super) bytes: u64,

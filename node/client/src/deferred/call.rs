@@ -1,4 +1,5 @@
-//! The commands that a hook repeats for a sandbox. The command line and the hook both decide that here.
+//! The commands that a hook repeats for a sandbox. The CLI and the hook share this code, so they agree on which
+//! commands qualify.
 
 use std::path::Path;
 

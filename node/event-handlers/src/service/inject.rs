@@ -173,7 +173,8 @@ impl Injector {
         advisor
     }
 
-    /// Lets the lessons that [await their error](OfferedLesson::awaits_error) come again, if this call has failed with it.
+    /// Lets the lessons that [await their error](OfferedLesson::awaits_error) come again, if this call has failed with
+    /// it.
     fn allow_reminders(&self, draft: &Draft<'_>, audience: &mut Audience<'_>) {
         let Some(call) = draft.call.filter(|call| call.analysis.as_failure().is_some()) else { return };
         for (identity, offer) in &draft.session.context(draft.event.subagent.as_deref()).offers {

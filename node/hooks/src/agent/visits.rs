@@ -1,4 +1,4 @@
-//! Sets apart the steps that a conversation makes outside the checkout in which it began.
+//! Separates the steps that a conversation takes outside the checkout in which it began.
 //!
 //! They are recorded as a conversation of their own, so that no lesson of the first project is drawn from them.
 

@@ -1,6 +1,7 @@
 //! The part of a project's installation that stays in git's own directory, which no clone receives.
 //!
-//! Files that the repository may track get a portable command. It does nothing unless it finds a [`CheckoutSetup`] here.
+//! Files that the repository may track get a portable command. It does nothing unless it finds a [`CheckoutSetup`]
+//! here.
 
 use std::{
     fs,
@@ -21,7 +22,7 @@ use super::{InstallError, settings_file};
 /// Marks a portable command.
 pub(super) const FLAG: &str = "--checkout";
 
-/// The options that a portable command leaves out.
+/// The options of one checkout, which the portable hook command in tracked files leaves out.
 #[derive(Serialize, Deserialize)]
 pub struct CheckoutSetup {
     pub data: PathBuf,

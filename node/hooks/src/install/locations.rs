@@ -10,7 +10,7 @@ use super::{InstallError, checkout::Checkout};
 /// Claude Code's settings for one user in one project. No other client has such a file.
 pub(super) const LOCAL_SETTINGS: &str = ".claude/settings.local.json";
 
-/// Whose settings are meant.
+/// Which of a coding agent's settings files an installation changes.
 #[derive(Clone, Copy)]
 pub enum InstallScope<'a> {
     User,

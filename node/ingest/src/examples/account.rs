@@ -1,4 +1,4 @@
-//! This node's grades of one example, beside those of the other sites, and whether those sites must hear of them.
+//! Compares this node's grades of one example with the other sites', and decides whether to publish them.
 
 use folklore_protocol::{AuthorId, BankId, Lesson, Standing};
 use folklore_store::example::Grades;
@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 /// `expected` does, and sites of release 0.1.4 agree.
 const CORRECTION_FAILURES: u32 = 100_000;
 
-/// What counts for an answer, or against it. The order of the variants is part of the stored format.
+/// The kind of grade that supports or contradicts an example's answer. The order of the variants is part of the stored
+/// format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum AnswerEvidence {
     Pass,

@@ -1,4 +1,4 @@
-//! Makes the case that a graded run leaves for precedents, from the steps that examples are made of.
+//! Builds a precedent case from a graded run, using the same steps as its examples.
 
 use std::sync::Arc;
 

@@ -1,7 +1,7 @@
 //! Decides what a lesson inherits from the lessons that it replaces. Every route asks [`Teacher::successor`].
 //!
-//! Whoever got an old lesson gets its successor, unless the author has said otherwise. Pins and members' reports need no
-//! copy, because recall follows them along the bank's history.
+//! A successor reaches the same agents as the lessons that it replaces, unless the author has said otherwise. Pins and
+//! members' reports need no copy, because recall follows them along the bank's history.
 
 use std::collections::BTreeSet;
 

@@ -52,6 +52,7 @@ pub enum Completion {
     Fail(String),
 }
 
+/// Why the worker could not load a job's input.
 pub enum JobLoadError {
     /// The job waits for runs that another node has.
     RunsUnavailable(String),

@@ -1,4 +1,4 @@
-//! What a job in the queue says: the model to ask, and the runs or the input that it reads.
+//! The content of a queued job: the model to ask, and the runs or the input that it reads.
 
 use folklore_api::Ask;
 use folklore_config::{InductionOptions, Target, induction as config};
@@ -148,7 +148,7 @@ impl Work {
     }
 }
 
-/// How runs are to be given to a model.
+/// The model and the options with which induction reads runs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InductionPlan {
     /// The model to ask.

@@ -1,4 +1,4 @@
-//! What a lesson loses on its way into a public bank: the names of its project.
+//! Removes the names of a lesson's project before the lesson enters a public bank.
 
 use folklore_api::SHELL_AGENT;
 use folklore_fixes::tags::{NEEDS_PREFIX, PROJECT_PREFIX, Tags};
@@ -14,7 +14,7 @@ const MIN_NAME_CHARS: usize = 3;
 /// A shorter name counts only as a whole word, because longer words contain it by chance.
 const MIN_INFIX_CHARS: usize = 5;
 
-/// This node's part in a public bank.
+/// This node's role in a public bank.
 #[derive(Clone, Copy, PartialEq)]
 pub enum PublicRole {
     Curator,

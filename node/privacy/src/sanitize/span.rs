@@ -13,7 +13,7 @@ pub enum PrivacyReason {
     Opaque,
     /// It is a long number, such as that of a card, an account or a phone.
     LongNumber,
-    /// Nothing speaks against it, but neither its name nor its words show it to be harmless.
+    /// It shows no sign of being a secret, but neither its name nor its words show it to be harmless.
     Unfamiliar,
 }
 

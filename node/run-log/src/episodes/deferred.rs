@@ -8,7 +8,7 @@ use super::{Episodes, StepContext};
 
 type Write = Box<dyn FnOnce(&Episodes) -> ApiResult<()> + Send>;
 
-/// The durable writes that one step calls for, in order.
+/// The durable writes that one step requires, in order.
 #[derive(Default)]
 pub struct DeferredWrites(RefCell<Vec<Write>>);
 

@@ -39,6 +39,7 @@ pub struct Episode {
     pub state: EpisodeState,
 }
 
+/// Whether an episode still waits for its lesson.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum EpisodeState {

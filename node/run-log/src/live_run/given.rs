@@ -1,6 +1,6 @@
 //! What a run has been given, so that it gets nothing twice and is told the same after a repeated request.
 //!
-//! An agent does not fail for want of these entries. One that cannot be written is only logged.
+//! A failure to write one of these entries is only logged, so that the agent's request still succeeds.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ use crate::{
 /// A lesson in a reply.
 pub struct LessonInReply {
     pub id: LessonId,
-    /// Its size, if it has come only because it is similar.
+    /// Its size in characters, if only a similarity search selected it.
     pub searched_chars: Option<usize>,
 }
 

@@ -58,6 +58,7 @@ pub struct MailboxReport {
     stranded: Option<Stranded>,
 }
 
+/// Syncs one bank with its git mailbox, and keeps the schedule and the latest result.
 pub struct MailboxLink {
     pub settings: JoinedMailbox,
     context: Arc<Context>,

@@ -17,6 +17,7 @@ pub(super) const MAX_ENTRY_BYTES: usize = 1024 * 1024;
 const MAX_HEADER_BYTES: u64 = 32;
 const COMPRESSION_LEVEL: i32 = 1;
 
+/// Whether a container file is a bundle or a backup.
 #[derive(Debug, Clone, Copy)]
 pub enum ContainerKind {
     Bundle,

@@ -102,7 +102,7 @@ pub struct Metrics {
     dropped: Counter,
 }
 
-/// What is read when somebody asks.
+/// The values that are sampled when the metrics are scraped.
 #[derive(Debug, Clone, Default)]
 pub struct MetricsState {
     /// Peers by state.
@@ -115,7 +115,7 @@ pub struct MetricsState {
     pub limits: BTreeMap<&'static str, u64>,
     /// Bytes of frames received and sent.
     pub traffic: (u64, u64),
-    /// What waits for a model, and what models cost.
+    /// The queue of model jobs, and the cost of model calls.
     pub induction: Meter,
 }
 

@@ -11,6 +11,7 @@ use crate::model::{
     roster::{Roster, Voice},
 };
 
+/// One source of a lesson's results: a whole voice, or a single member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ResultSource {
     Voice(Voice),

@@ -2,7 +2,7 @@
 
 use super::revision::Loss;
 
-/// How a decision has ended a version. Of several, the greatest counts.
+/// How a decision has ended a version. If several apply, the one declared last takes precedence.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum VersionEnd {
     /// A writer has dropped its rule.

@@ -23,6 +23,7 @@ const POLL: Duration = Duration::from_millis(2);
 /// The fields of the agent's report that the memory gets.
 const GRADE_FIELDS: [&str; 7] = ["outcome", "score", "pass_mark", "correction", "expected", "reason", "judged_by"];
 
+/// How the agent's process ended for one task.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(tag = "status", rename_all = "snake_case")]
 pub(super) enum AgentExit {

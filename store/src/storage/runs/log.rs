@@ -391,7 +391,7 @@ pub struct StepDone {
     pub known: bool,
 }
 
-/// How a run is to end.
+/// The arguments with which an open run is finished.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EndOfRun {
     /// The caller's lease.

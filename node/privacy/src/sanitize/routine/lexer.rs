@@ -1,10 +1,11 @@
-//! Splits JavaScript into tokens. Any text has some, and none of its words is lost if it is not valid code.
+//! Splits JavaScript into tokens. It accepts any text, and keeps every word even if the code is invalid.
 
 /// Stands for `${...}` in a template string.
 pub const SUBSTITUTION: &str = "<value>";
 /// The keywords after which a slash begins a regular expression.
 const OPERATORS: [&str; 9] = ["return", "typeof", "case", "of", "in", "yield", "else", "void", "throw"];
 
+/// The lexical class of a JavaScript token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum JsTokenKind {
     /// A string or a template string, without its quotes and escapes.
@@ -19,6 +20,7 @@ pub enum JsTokenKind {
     Sign,
 }
 
+/// One token of a routine's JavaScript code.
 #[derive(Debug)]
 pub struct JsToken {
     pub kind: JsTokenKind,

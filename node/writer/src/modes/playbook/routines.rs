@@ -29,7 +29,8 @@ use crate::{
     visits::Visits,
 };
 
-/// No agent reads the code, so a place may exceed the size that its writer is told by more than its text may.
+/// The hard limit on the code of one place's routines, 50 % above the size that the model is asked for. Text may
+/// overrun by only 25 %, because it enters agents' prompts and code does not.
 const REFUSED_CODE_CHARS: usize = MAX_CODE_CHARS + MAX_CODE_CHARS / 2;
 
 #[derive(Deserialize)]
