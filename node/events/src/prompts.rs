@@ -4,7 +4,7 @@
 //! | --- | --- | --- |
 //! | shows a page | [`PromptParts`], by the prompt's own structure | before it is recorded, from the first request |
 //! | has its task in the system message | `SystemMessages` in `gateway` | before it is recorded |
-//! | wraps its task in fixed text | `Templates` in `recall`, by comparing an agent's prompts | when it is searched or listed |
+//! | wraps its task in fixed text | `Templates` in `recall`, by comparing prompts | when it is searched or listed |
 //!
 //! Fixed text around a task stays in the recorded run. It may define the answer's form, which the lesson writer must
 //! see, and an example's key must not change when a template becomes known.

@@ -13,7 +13,7 @@
 //!   uncommon word of a customer's.
 //! - A lesson's *source* is where it came from, and a bank's *readers* are those who can receive its lessons.
 //!   [`readers`] compares the two whenever a lesson is shared.
-//! - A [`personal`] lesson is about its user, and stays on that user's node.
+//! - A *personal* lesson is about its user, and stays on that user's node.
 //!
 //! # Example
 //!
