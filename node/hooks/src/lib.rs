@@ -1,6 +1,6 @@
 //! The hook process of a coding agent, and its installers. See `docs/concepts/learning.md#hooks`.
 //!
-//! [`client`] handles one hook call, and `agent` turns its JSON into the neutral types of the crate `events`. `sandbox`
+//! [`call`] handles one hook call, and `agent` turns its JSON into the neutral types of the crate `events`. `sandbox`
 //! has what differs in a CI job. `install` registers the hooks and the MCP server with a coding agent.
 //!
 //! Posting and queueing events belongs in the crate `client`, which the gateway uses too. The daemon's side is in
@@ -9,13 +9,13 @@
 #![allow(missing_docs, reason = "the crate is internal, and a comment must say more than a name does")]
 
 mod agent;
-pub mod client;
+pub mod call;
 mod failures;
 mod install;
 mod sandbox;
 
 pub use self::{
-    client::HookOptions,
+    call::HookOptions,
     failures::FailureLog,
     install::{
         checkout::CheckoutSetup,

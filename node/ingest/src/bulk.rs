@@ -27,6 +27,7 @@ use folklore_store::{
 };
 
 use super::{
+    commit::Ingest,
     dry_run::DryRun,
     error::Result,
     examples::GradedRun,
@@ -36,7 +37,6 @@ use super::{
     prepare::{Preparation, PreparedBatch, Preparer, RawLesson, Rejected},
     relabel::{Relabel, Retractions},
     transcripts::{Transcripts, Version},
-    writer::Ingest,
 };
 
 /// A batch is full at this many items, or at [`BATCH_BYTES`] of runs.

@@ -25,7 +25,7 @@ use folklore_store::{
     sameness::{FixKey, Gist, is_same_finding},
 };
 
-use super::{extract::is_label_free, relabel, writer::Ingest};
+use super::{commit::Ingest, extract::is_label_free, relabel};
 
 /// Bounds the memory of a dry run, in which every lesson stays pending.
 const MAX_PENDING_EQUAL: usize = 16_384;

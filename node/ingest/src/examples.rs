@@ -38,7 +38,7 @@ use self::{
     scrubber::Scrubber,
     steps::{GradedStep, corrected_steps, graded_steps},
 };
-use super::{error::Result, import_history::ImportLog, writer::Ingest};
+use super::{commit::Ingest, error::Result, import_history::ImportLog};
 
 /// A run with the grade that it has just been given.
 pub struct GradedRun<'a> {

@@ -17,7 +17,7 @@ use folklore_store::integrity;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-use super::{error::Result, writer::Ingest};
+use super::{commit::Ingest, error::Result};
 
 const SETTING: &str = "imports";
 pub const DIR: &str = "imports";

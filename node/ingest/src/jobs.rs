@@ -12,7 +12,7 @@ use folklore_store::{
     storage::jobs::{JobId, Settings},
 };
 
-use super::{error::Result, pipeline::Pipeline, waiting::WaitingLesson, writer::Ingest};
+use super::{commit::Ingest, error::Result, pipeline::Pipeline, waiting::WaitingLesson};
 use crate::SourceId;
 
 /// A model's output. A job on an unlabelled run yields a verdict first, and lessons on its second pass.

@@ -6,7 +6,7 @@ use folklore_protocol::{BankId, canonical};
 use folklore_store::storage::bank::MAX_SETTING_BYTES;
 use serde::{Deserialize, Serialize};
 
-use super::{error::Result, writer::Ingest};
+use super::{commit::Ingest, error::Result};
 use crate::SourceId;
 
 /// The latest omissions of a bank whose runs are remembered. Earlier ones remain in the totals.

@@ -12,6 +12,7 @@
 #![allow(missing_docs, reason = "the crate is internal, and a comment must say more than a name does")]
 
 mod bulk;
+mod commit;
 mod damage;
 mod dedup;
 mod dry_run;
@@ -51,10 +52,10 @@ pub mod upload;
 mod value_log;
 pub mod waiting;
 mod write_tokens;
-mod writer;
 
 pub use self::{
     bulk::{Bulk, MAX_REPORTED},
+    commit::Ingest,
     damage::RedactionLoss,
     dry_run::prompt_view,
     error::IngestError,
@@ -87,5 +88,4 @@ pub use self::{
     transcripts::is_continued,
     upload::{Upload, Uploads},
     waiting::{Doubts, LessonPlacement, WaitingBanks, WaitingLesson},
-    writer::Ingest,
 };

@@ -11,7 +11,7 @@ use folklore_store::storage::{
     jobs::Settings,
 };
 
-use super::{dedup::Deduplicator, error::Result, import_history::ImportLog, writer::Ingest};
+use super::{commit::Ingest, dedup::Deduplicator, error::Result, import_history::ImportLog};
 
 /// The rules that a pipeline has taken from prompts. They go to the local bank, whichever bank gets its other lessons.
 pub(crate) struct PersonalRules<'a> {

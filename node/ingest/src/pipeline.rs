@@ -34,6 +34,7 @@ use folklore_store::{
 use folklore_workspace::notes;
 
 use super::{
+    commit::Ingest,
     damage::redact_whole,
     dedup::{Deduplicator, Repeat},
     dry_run::DryRun,
@@ -44,7 +45,6 @@ use super::{
     personal::PersonalRules,
     prepare::PreparedLesson,
     transcripts, unattended,
-    writer::Ingest,
 };
 use crate::SourceId;
 

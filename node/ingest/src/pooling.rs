@@ -17,8 +17,8 @@ use tokio::task::spawn_blocking;
 use tokio_util::sync::CancellationToken;
 
 use super::{
+    commit::Ingest,
     pool_state::{Follower, Publisher, State},
-    writer::Ingest,
 };
 
 const ROUND_INTERVAL: Duration = Duration::from_millis(500);

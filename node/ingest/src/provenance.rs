@@ -7,8 +7,8 @@ use folklore_protocol::{BankId, LessonId, Outcome, RunDigest};
 use folklore_store::storage::error::ReadError;
 
 use super::{
+    commit::Ingest,
     provenance_index::{Claims, Coverage},
-    writer::Ingest,
 };
 
 /// The index of one bank. Runs are named by the digests that evidence cites, not by their storage keys.

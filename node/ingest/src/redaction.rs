@@ -8,10 +8,10 @@ use folklore_scope::personal;
 use folklore_store::{learn::Draft, lesson_class::Classified, run::Run};
 
 use super::{
+    commit::Ingest,
     damage::{self, RedactionLoss},
     error::Result,
     waiting::WaitingLesson,
-    writer::Ingest,
 };
 
 /// Redacts lessons for the readers of a bank.

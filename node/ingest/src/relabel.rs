@@ -7,7 +7,7 @@ use folklore_protocol::{BankId, Claim, LessonId, Outcome, RunDigest};
 use folklore_recall::{RETRACTED_CONTRAST, RETRACTED_SINGLE, UNDONE, is_retraction};
 use folklore_store::learn;
 
-use super::{error::Result, extract::is_label_free, writer::Ingest};
+use super::{commit::Ingest, error::Result, extract::is_label_free};
 use crate::SourceId;
 
 /// A change of a run's outcome.

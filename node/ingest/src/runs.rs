@@ -14,7 +14,7 @@ use folklore_store::{
     },
 };
 
-use super::{error::Result, extract::ExtractorBackend, pipeline::PipelineReport, relabel, unattended, writer::Ingest};
+use super::{commit::Ingest, error::Result, extract::ExtractorBackend, pipeline::PipelineReport, relabel, unattended};
 
 /// Takes sanitized runs through the pipeline.
 pub struct RunIngest<'a> {

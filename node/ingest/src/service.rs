@@ -26,10 +26,10 @@ use folklore_store::{
 };
 
 use crate::{
-    bulk::Bulk, error::Result, examples::Examples, extract::ExtractorBackend, import_history::ImportLog,
-    jobs::JobOutput, left_out::LeftOut, pipeline::Pipeline, pooling::Pooling, proposed_removals::ProposedRemovals,
-    provenance::Provenance, redaction::Redaction, results::Results, revisions::Revisions, runs::RunIngest,
-    sources::LessonSources, waiting::WaitingLessons, write_tokens::WriteTokens, writer::Ingest,
+    bulk::Bulk, commit::Ingest, error::Result, examples::Examples, extract::ExtractorBackend,
+    import_history::ImportLog, jobs::JobOutput, left_out::LeftOut, pipeline::Pipeline, pooling::Pooling,
+    proposed_removals::ProposedRemovals, provenance::Provenance, redaction::Redaction, results::Results,
+    revisions::Revisions, runs::RunIngest, sources::LessonSources, waiting::WaitingLessons, write_tokens::WriteTokens,
 };
 
 const LESSONS_PER_COMMIT: usize = 256;

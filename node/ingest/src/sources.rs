@@ -11,7 +11,7 @@ use folklore_store::{
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use super::{error::Result, writer::Ingest};
+use super::{commit::Ingest, error::Result};
 use crate::source_id::SourceId;
 
 /// The confirmations of a lesson that get a link. Later ones show only in its published count.

@@ -13,7 +13,7 @@ use clap::{ArgMatches, Args, CommandFactory};
 use folklore_api::{ApiError, ApiResult};
 use folklore_client::{Deadline, DeliveryProgress, Drops, HookClientError, HookExit};
 use folklore_config::SandboxTeams;
-use folklore_hooks::{FailureLog, HookSource, client};
+use folklore_hooks::{FailureLog, HookOptions, HookSource, call};
 use folklore_pacing::timing;
 use folklore_workspace::Agent;
 use serde_json::Value;
@@ -74,7 +74,7 @@ pub(super) fn run(args: HookArgs, context: &mut Context) -> u8 {
 
 fn respond(HookArgs { client, mut bank, checkout }: HookArgs, context: &mut Context) -> ApiResult<()> {
     let start = Instant::now();
-    let input = before(limit(start, STDIN_TIMEOUT), "stdin", || client::read_input(io::stdin()));
+    let input = before(limit(start, STDIN_TIMEOUT), "stdin", || call::read_input(io::stdin()));
     if folklore_models::headless::is_inside_client() || checkout && !context.enter_checkout(client, None, &mut bank) {
         return input.map(drop).map_err(Failure::into_error);
     }
@@ -86,13 +86,8 @@ fn respond(HookArgs { client, mut bank, checkout }: HookArgs, context: &mut Cont
         progress.omit(1);
     }
     let source = if checkout { HookSource::Repository } else { HookSource::Machine };
-    let options = client::HookOptions {
-        bank,
-        remote,
-        environment: context.environment,
-        source,
-        sandbox_teams: SandboxTeams::default(),
-    };
+    let options =
+        HookOptions { bank, remote, environment: context.environment, source, sandbox_teams: SandboxTeams::default() };
     let result = input.and_then(|input| {
         let output = handle(client, options, home, input, start, progress.clone())?;
         output.map_or(Ok(()), |output| print(&output, context).map_err(Failure::Error))
@@ -118,7 +113,7 @@ fn respond(HookArgs { client, mut bank, checkout }: HookArgs, context: &mut Cont
 /// Delivers the event in `input`, and returns the object to print, if any.
 fn handle(
     agent: Agent,
-    mut options: client::HookOptions,
+    mut options: HookOptions,
     home: PathBuf,
     input: Vec<u8>,
     start: Instant,
@@ -130,7 +125,7 @@ fn handle(
     }
     let deadline = limit(start, if options.sandbox_teams.is_empty() { DEADLINE } else { SANDBOX_DEADLINE });
     before(deadline, "the disk", move || {
-        client::run(agent, &options, &home, &input, start, &progress)
+        call::run(agent, &options, &home, &input, start, &progress)
             .inspect_err(|error| FailureLog::new(&home, agent).record(error))
     })
 }

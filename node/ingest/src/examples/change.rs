@@ -19,7 +19,7 @@ use super::{
     account::{Account, AnswerEvidence},
     ledger,
 };
-use crate::{error::Result, import_history::ImportLog, relabel::was_undone, streaks::Streaks, writer::Ingest};
+use crate::{commit::Ingest, error::Result, import_history::ImportLog, relabel::was_undone, streaks::Streaks};
 
 /// Up to this many answers, any pass adds one to its situation. Each further answer needs one more equal pass in a
 /// row, so answers that vary from run to run stop growing the bank.

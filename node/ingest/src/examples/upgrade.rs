@@ -22,7 +22,7 @@ use super::{
     scrubber::Scrubber,
     steps::graded_steps,
 };
-use crate::{error::Result, import_history, writer::Ingest};
+use crate::{commit::Ingest, error::Result, import_history};
 
 /// A bank or a shard with examples of release 0.1.3, which other sites' grades may challenge at any time.
 pub struct OldExamples {

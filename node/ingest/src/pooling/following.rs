@@ -9,8 +9,8 @@ use folklore_recall::Changes;
 use rayon::prelude::*;
 
 use crate::{
+    commit::Ingest,
     pool_state::{Counted, Follower, Publication, Sent},
-    writer::Ingest,
 };
 
 /// With more new records, one pass over the bank is quicker than reading each by its id.

@@ -14,8 +14,8 @@ use folklore_recall::CORRECTED;
 use folklore_scope::environment::environment_of;
 
 use crate::{
+    commit::Ingest,
     pool_state::{Follower, Publisher, Sent},
-    writer::Ingest,
 };
 
 /// An erasure compacts the database at every member. In between, a case is only withdrawn.
