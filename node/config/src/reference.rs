@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::{declare::Setting, kind::Expected, schema::TABLES};
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/settings.md");
-const UPDATE: &str = "UPDATE_SETTINGS=1 cargo test --lib config::reference";
+const UPDATE: &str = "UPDATE_SETTINGS=1 cargo test -p folklore-config --lib reference";
 const INTRODUCTION: &str = "\
 These are all the keys of `folklore.toml`. Each can also be set by a variable: `FOLKLORE_` and the key in capitals, with
 `_` for each dot. [Configuration](configuration.md#settings) says where the file is and which source wins.

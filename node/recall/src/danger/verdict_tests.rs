@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::{Danger, was_held_by_0_0_3, was_held_by_0_1_0};
 
 const FIXTURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/danger/verdicts.jsonl");
-const UPDATE: &str = "UPDATE_VERDICTS=1 cargo test --lib recall::danger::verdict_tests";
+const UPDATE: &str = "UPDATE_VERDICTS=1 cargo test -p folklore-recall --lib danger::verdict_tests";
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
