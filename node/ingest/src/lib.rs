@@ -2,7 +2,7 @@
 //!
 //! Every lesson and finished run that this node writes passes through here, whether it comes from `teach`, `end`,
 //! `import`, `induce`, a model job or a hook. `pipeline` drives the stages: `redaction`, `extract`, `dedup` and
-//! `writer`. The *extractor* finds the fixes of errors without a model. All calls block, and a success is durable.
+//! `commit`. The *extractor* finds the fixes of errors without a model. All calls block, and a success is durable.
 //!
 //! [`Ingest`] is the entry point. [`Teacher`] decides what a lesson confirms or replaces, and [`waiting`] keeps the
 //! lessons that need a person's review.

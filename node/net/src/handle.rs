@@ -163,7 +163,7 @@ impl NetworkHandle {
         let _ = self.commands.send(Command::Discover(discovery));
     }
 
-    /// Sets the public banks to announce and look up in the DHT, at most [`MAX_PUBLISHED`](super::MAX_PUBLISHED).
+    /// Sets the public banks to announce and look up in the DHT, at most [`MAX_PUBLISHED`](super::dht::MAX_PUBLISHED).
     /// Without any, this node serves the DHT only if configured to.
     pub fn publish(&self, keys: Vec<DhtKey>) {
         let _ = self.commands.send(Command::Publish(keys));
