@@ -20,6 +20,11 @@ const ROUTINE_TAG: &str = "routine";
 const RULE_TAG: &str = "from-runs";
 const PLAYBOOK_TAG: &str = "playbook";
 const CHECK_TAG: &str = "playbook-check";
+const FIX_TAG: &str = "recovery";
+const INSTRUCTION_TAG: &str = "correction";
+const DECISION_TAG: &str = "project-decision";
+const FACT_TAG: &str = "project-fact";
+const EPISODE_TAG: &str = "episode";
 const POOLED_DOMAIN: &str = "pooled-case";
 const REASON_DOMAIN: &str = "reason";
 
@@ -53,6 +58,16 @@ pub struct LessonRoles {
     pub is_playbook_part: bool,
     /// See [`LessonMark::Check`].
     pub is_check: bool,
+    /// See [`LessonMark::Fix`].
+    pub is_fix: bool,
+    /// See [`LessonMark::Instruction`].
+    pub is_instruction: bool,
+    /// See [`LessonMark::Decision`].
+    pub is_decision: bool,
+    /// See [`LessonMark::Fact`].
+    pub is_fact: bool,
+    /// See [`LessonMark::Episode`].
+    pub is_episode: bool,
 }
 
 /// What a [case](LessonClass::Case) holds. Its body may still be malformed.
@@ -75,30 +90,32 @@ pub enum LessonMark {
     PlaybookPart,
     /// A part of a playbook that was written to prevent a mistake. No other part takes its room.
     Check,
+    /// It gives the fix for an error. A user may have chosen the same word as a tag, so a fix for one specific error also
+    /// has that error's tag.
+    Fix,
+    /// A standing instruction from a user.
+    Instruction,
+    /// It concerns few tasks, so only its phrases or a matching task bring it up.
+    Decision,
+    /// It is about a project, and may enter its briefing, such as a set-up step or a dead end.
+    Fact,
+    /// A model wrote it about an episode.
+    Episode,
     /// Its content is code.
     Routine,
 }
 
 /// Decodes the class of a lesson or a draft.
 pub trait Classified {
-    /// What it is. This takes one pass over its tags.
+    /// What it is.
     fn class(&self) -> LessonClass;
 }
 
 impl Classified for LessonDraft {
     fn class(&self) -> LessonClass {
-        let mut roles = LessonRoles::default();
-        let mut is_routine = false;
-        let mut is_case = false;
-        for tag in &self.tags {
-            match LessonMark::of_tag(tag) {
-                Some(LessonMark::Rule) => roles.is_rule = true,
-                Some(LessonMark::PlaybookPart) => roles.is_playbook_part = true,
-                Some(LessonMark::Check) => roles.is_check = true,
-                Some(LessonMark::Routine) => is_routine = self.kind == LessonKind::Procedure,
-                None => is_case |= is_case_marker(tag),
-            }
-        }
+        let roles = LessonRoles::of(&self.tags);
+        let is_routine = self.kind == LessonKind::Procedure && self.tags.iter().any(|tag| tag == ROUTINE_TAG);
+        let is_case = self.tags.iter().any(|tag| is_case_marker(tag));
         match (is_case, is_routine) {
             (false, false) => LessonClass::Text(roles),
             (false, true) => LessonClass::Routine(roles),
@@ -134,11 +151,72 @@ impl LessonClass {
         self.roles().is_check
     }
 
+    /// See [`LessonMark::Fix`].
+    pub fn is_fix(self) -> bool {
+        self.roles().is_fix
+    }
+
+    /// See [`LessonMark::Instruction`].
+    pub fn is_instruction(self) -> bool {
+        self.roles().is_instruction
+    }
+
+    /// See [`LessonMark::Decision`].
+    pub fn is_decision(self) -> bool {
+        self.roles().is_decision
+    }
+
+    /// See [`LessonMark::Fact`].
+    pub fn is_fact(self) -> bool {
+        self.roles().is_fact
+    }
+
+    /// See [`LessonMark::Episode`].
+    pub fn is_episode(self) -> bool {
+        self.roles().is_episode
+    }
+
+    /// Whether it was offered about a project, without a request.
+    pub fn is_fact_or_decision(self) -> bool {
+        self.is_fact() || self.is_decision()
+    }
+
+    /// Whether it records what the user decided or ruled, rather than what an agent found out.
+    pub fn is_users_word(self) -> bool {
+        self.is_decision() || self.is_instruction()
+    }
+
+    /// Whether it is of a kind that models write: an episode's lesson, a fact or a decision.
+    pub fn is_by_model(self) -> bool {
+        self.is_episode() || self.is_fact_or_decision()
+    }
+
     fn roles(self) -> LessonRoles {
         match self {
             Self::Text(roles) | Self::Routine(roles) | Self::Mixed { roles, .. } => roles,
             Self::Case(_) => LessonRoles::default(),
         }
+    }
+}
+
+impl LessonRoles {
+    /// The roles in a list of tags, such as those of a request that is no draft yet.
+    pub fn of(tags: &[String]) -> Self {
+        let mut roles = Self::default();
+        for mark in tags.iter().filter_map(|tag| LessonMark::of_tag(tag)) {
+            match mark {
+                LessonMark::Rule => roles.is_rule = true,
+                LessonMark::PlaybookPart => roles.is_playbook_part = true,
+                LessonMark::Check => roles.is_check = true,
+                LessonMark::Fix => roles.is_fix = true,
+                LessonMark::Instruction => roles.is_instruction = true,
+                LessonMark::Decision => roles.is_decision = true,
+                LessonMark::Fact => roles.is_fact = true,
+                LessonMark::Episode => roles.is_episode = true,
+                LessonMark::Routine => {}
+            }
+        }
+        roles
     }
 }
 
@@ -169,6 +247,11 @@ impl LessonMark {
             RULE_TAG => Some(Self::Rule),
             PLAYBOOK_TAG => Some(Self::PlaybookPart),
             CHECK_TAG => Some(Self::Check),
+            FIX_TAG => Some(Self::Fix),
+            INSTRUCTION_TAG => Some(Self::Instruction),
+            DECISION_TAG => Some(Self::Decision),
+            FACT_TAG => Some(Self::Fact),
+            EPISODE_TAG => Some(Self::Episode),
             ROUTINE_TAG => Some(Self::Routine),
             _ => None,
         }
@@ -179,16 +262,21 @@ impl LessonMark {
         if self == Self::Routine {
             draft.kind = LessonKind::Procedure;
         }
-        draft.tags.push(self.index_key().into());
+        draft.tags.push(self.tag().into());
     }
 
-    /// Finds the lessons with this mark in the catalogue's index of tags. That index has no cases. It does have text
-    /// with a routine's tag, so check the class of what [`Self::Routine`] finds.
-    pub const fn index_key(self) -> &'static str {
+    /// Its tag, for building a list of tags and for lookups in the catalogue's index of tags. That index has no cases. It
+    /// does have text with a routine's tag, so check the class of what [`Self::Routine`] finds.
+    pub const fn tag(self) -> &'static str {
         match self {
             Self::Rule => RULE_TAG,
             Self::PlaybookPart => PLAYBOOK_TAG,
             Self::Check => CHECK_TAG,
+            Self::Fix => FIX_TAG,
+            Self::Instruction => INSTRUCTION_TAG,
+            Self::Decision => DECISION_TAG,
+            Self::Fact => FACT_TAG,
+            Self::Episode => EPISODE_TAG,
             Self::Routine => ROUTINE_TAG,
         }
     }
@@ -211,7 +299,16 @@ mod tests {
     use super::*;
 
     const MARKER: &str = concat!("hvs", ".no-secret-upgrade-folklore-to-read-this");
-    const NONE: LessonRoles = LessonRoles { is_rule: false, is_playbook_part: false, is_check: false };
+    const NONE: LessonRoles = LessonRoles {
+        is_rule: false,
+        is_playbook_part: false,
+        is_check: false,
+        is_fix: false,
+        is_instruction: false,
+        is_decision: false,
+        is_fact: false,
+        is_episode: false,
+    };
     const RULE: LessonRoles = LessonRoles { is_rule: true, ..NONE };
     const PART: LessonRoles = LessonRoles { is_playbook_part: true, ..NONE };
     const LEARNED_PART: LessonRoles = LessonRoles { is_rule: true, ..PART };
@@ -244,6 +341,11 @@ mod tests {
                 Text(LessonRoles { is_check: true, ..LEARNED_PART }),
             ),
             (Strategy, "", &["playbook-check"], Text(LessonRoles { is_check: true, ..NONE })),
+            (Strategy, "", &["recovery"], Text(LessonRoles { is_fix: true, ..NONE })),
+            (Strategy, "", &["correction"], Text(LessonRoles { is_instruction: true, ..NONE })),
+            (Strategy, "", &["project-decision"], Text(LessonRoles { is_decision: true, ..NONE })),
+            (Strategy, "", &["project-fact"], Text(LessonRoles { is_fact: true, ..NONE })),
+            (Strategy, "", &["episode"], Text(LessonRoles { is_episode: true, ..NONE })),
             (Procedure, "", &["routine"], Routine(NONE)),
             (Procedure, "", &["from-runs", "playbook", "routine"], Routine(LEARNED_PART)),
             (Procedure, "", &["expires:0:needs-scripts", "playbook", "routine"], Routine(PART)),

@@ -104,10 +104,10 @@ impl<'a> ProjectAgents<'a> {
         let (name, own_environment) = environment::split(self.project);
         let mut ids = Vec::new();
         if name.is_empty() {
-            ids = catalogue.tagged_ids(&[LessonMark::PlaybookPart.index_key()]);
+            ids = catalogue.tagged_ids(&[LessonMark::PlaybookPart.tag()]);
         } else {
             for tag in [project::tags(self.project, &[]), project::shared_tags(self.project, &[])].concat() {
-                ids.extend(catalogue.tagged_ids(&[&tag, LessonMark::PlaybookPart.index_key()]));
+                ids.extend(catalogue.tagged_ids(&[&tag, LessonMark::PlaybookPart.tag()]));
             }
         }
         let mut placed = HashSet::<_>::from_iter(catalogue.tagged_ids(&[PLACED_TAG]));

@@ -4,6 +4,7 @@ use folklore_protocol::{
     LessonDraft,
     canonical::{Lines, normalise},
 };
+use folklore_store::lesson_class::Classified;
 
 pub(crate) fn agents_md_line(lesson: &LessonDraft) -> String {
     list_item(&advice(lesson))
@@ -14,7 +15,7 @@ pub(crate) fn advice(lesson: &LessonDraft) -> String {
     let LessonDraft { applies_when, content, not_when, .. } = lesson;
     let has_condition = ["If ", "When "].iter().any(|start| content.starts_with(start))
         || content.contains(applies_when.as_str())
-        || lesson.tags.iter().any(|tag| tag == folklore_fixes::tags::CORRECTION);
+        || lesson.class().is_instruction();
     let condition = if has_condition { String::new() } else { format!("{}: ", applies_when.trim_end_matches('.')) };
     let exception = if not_when.is_empty() { String::new() } else { format!("\nNot when: {not_when}") };
     format!("{condition}{content}{exception}")

@@ -235,7 +235,7 @@ impl Contexts {
     fn may_lack_parts(&self, advisor: &Advisor<'_>, has_own_parts: bool) -> bool {
         (advisor.audience.gets_playbook
             && !has_own_parts
-            && self.banks.catalogue.has_tagged(&[LessonMark::PlaybookPart.index_key()]))
+            && self.banks.catalogue.has_tagged(&[LessonMark::PlaybookPart.tag()]))
             || (advisor.audience.gets_playbook && self.ingest.library().has_routines())
             || (advisor.audience.gets_places && self.ingest.library().has_places())
     }

@@ -10,11 +10,12 @@ use folklore_event_handlers::Conversations;
 use folklore_fixes::{
     Analysis, causes_in,
     lesson_text::FixCondition,
-    tags::{ERROR_PREFIX, PROJECT_PREFIX, RECOVERY},
+    tags::{ERROR_PREFIX, PROJECT_PREFIX},
 };
 use folklore_protocol::{BankId, LessonId};
 use folklore_recall::{Audience, Candidate, Eligibility, Selector};
 use folklore_stats::{CountedError, ErrorSource};
+use folklore_store::lesson_class::LessonMark;
 use folklore_workspace::project;
 
 use self::wording::write_cure;
@@ -202,7 +203,7 @@ impl Search<'_> {
     fn of_lessons(&self) -> Vec<Problem> {
         let history = self.services.teacher.history();
         let ranked = self.audience.projects.iter().flat_map(|project| history.ranking(project)).take(RANKED_ERRORS);
-        let tags = ranked.map(|(tag, _)| tag).chain([RECOVERY.to_owned()]);
+        let tags = ranked.map(|(tag, _)| tag).chain([LessonMark::Fix.tag().to_owned()]);
         let eligibility = self.eligibility();
         // These errors are quoted from their lessons, so one that is held, expired or replaced must not supply any.
         let is_given = |it: &Candidate| eligibility.allows(&it.lesson.id());

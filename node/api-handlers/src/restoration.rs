@@ -127,7 +127,7 @@ fn project_tags(services: &Services, name: &str) -> Vec<Option<String>> {
 fn lessons_of_project(services: &Services, name: &str) -> ApiResult<Vec<LessonId>> {
     let catalogue = &services.banks.catalogue;
     let candidates = if name.is_empty() {
-        catalogue.tagged_ids(&[LessonMark::Rule.index_key()])
+        catalogue.tagged_ids(&[LessonMark::Rule.tag()])
     } else {
         project_tags(services, name).into_iter().flatten().flat_map(|tag| catalogue.tagged_ids(&[&tag])).collect()
     };

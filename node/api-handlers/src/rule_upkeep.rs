@@ -68,7 +68,7 @@ impl Upkeep {
             ingest.proposed_removals().take_back()?;
             self.settled = revision;
         }
-        let rules = banks.catalogue.tagged_ids(&[LessonMark::Rule.index_key()]);
+        let rules = banks.catalogue.tagged_ids(&[LessonMark::Rule.tag()]);
         let has_evidence = lesson_writer.has_wide_window() && lesson_writer.intake.has_evidence();
         let has_past =
             has_evidence || banks.all().iter().any(|bank| banks.catalogue.rulebook(&bank.id, |it| !it.is_empty()));

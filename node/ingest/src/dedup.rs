@@ -15,11 +15,12 @@ use std::collections::HashMap;
 use folklore_banks::Shards;
 use folklore_fixes::{
     Analysis, Cause, applies_fix,
-    tags::{EPISODE, TRIGGERS, Tags},
+    tags::{TRIGGERS, Tags},
 };
 use folklore_protocol::{BankId, Lesson, LessonDraft, LessonId, State};
 use folklore_scope::{Place, environment};
 use folklore_store::{
+    lesson_class::LessonMark,
     phrases::Haystack,
     run::Run,
     sameness::{FixKey, Gist, is_same_finding},
@@ -120,7 +121,7 @@ impl<'a> Deduplicator<'a> {
         let Some(FixKey { error: error_tag, .. }) = FixKey::of(recovery) else { return false };
         let project: Vec<&str> = recovery.tags.projects().map(String::as_str).collect();
         let answers = |tag: &str| {
-            let mut found = self.in_use(&[&project[..], &[EPISODE, tag]].concat());
+            let mut found = self.in_use(&[&project[..], &[LessonMark::Episode.tag(), tag]].concat());
             found.retain(|it| environment::is_same(&it.tags, &recovery.tags));
             found
         };
@@ -130,7 +131,7 @@ impl<'a> Deduplicator<'a> {
         let Ingest { catalogue, library, .. } = self.ingest;
         let has_any = |tag: &str| catalogue.has_tagged(&[&project[..], &[tag]].concat());
         let has_phrases = !project.is_empty() && has_any(TRIGGERS);
-        if !has_phrases && !has_any(EPISODE) {
+        if !has_phrases && !has_any(LessonMark::Episode.tag()) {
             return false;
         }
         let triggered_by = |output: &str| {

@@ -5,13 +5,14 @@ use folklore_config::{
     InductionOptions,
     induction::{DEFAULT_ENDED, PROVIDERS},
 };
-use folklore_fixes::tags::{CORRECTION, RECOVERY, Tags, UNCONFIRMED};
+use folklore_fixes::tags::{Tags, UNCONFIRMED};
 use folklore_formats::brief;
 use folklore_model_jobs::{
     Induction, InductionPlan,
     induction::{AGENT, EXTRACTIVE},
 };
 use folklore_protocol::LessonDraft;
+use folklore_store::lesson_class::Classified;
 
 /// The extractor of outcome-based lessons. Recovery and correction lessons always come from rules.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -82,7 +83,7 @@ impl ExtractorBackend {
 
 /// Whether a lesson is a recovery or a user's correction. Its evidence is in the steps, whatever the run's outcome.
 pub fn is_label_free(lesson: &LessonDraft) -> bool {
-    lesson.tags.has(RECOVERY) || lesson.tags.has(CORRECTION)
+    lesson.class().is_fix() || lesson.class().is_instruction()
 }
 
 /// Whether a draft is a recovery that its own run does not establish.

@@ -3,12 +3,14 @@
 use std::mem::take;
 
 use folklore_banks::local_bank;
-use folklore_fixes::tags::CORRECTION;
 use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonId, Record};
 use folklore_scope::personal::words_from_prompt;
-use folklore_store::storage::{
-    bank::{Batch, ClaimOutcome},
-    jobs::Settings,
+use folklore_store::{
+    lesson_class::LessonMark,
+    storage::{
+        bank::{Batch, ClaimOutcome},
+        jobs::Settings,
+    },
 };
 
 use super::{commit::Ingest, dedup::Deduplicator, error::Result, import_history::ImportLog};
@@ -63,7 +65,7 @@ impl Ingest {
         let mut banks = self.catalogue.banks();
         banks.retain(|bank| !local_bank::is_local(bank));
         let mut rules = Vec::new();
-        for id in self.catalogue.tagged_ids(&[CORRECTION]) {
+        for id in self.catalogue.tagged_ids(&[LessonMark::Instruction.tag()]) {
             let Some(lesson) = self.catalogue.lesson(&id)? else { continue };
             let Some(words) = words_from_prompt(&lesson) else { continue };
             for bank in &banks {

@@ -11,7 +11,7 @@ use folklore_banks::{
     Shards,
     archive::{self, MAX_GROUP},
 };
-use folklore_fixes::tags::{CORRECTION, Tags, UNCONFIRMED};
+use folklore_fixes::tags::{Tags, UNCONFIRMED};
 use folklore_model_jobs::{InductionPlan, JobPlan, Work, trace};
 use folklore_privacy::{Caller, Redactions, Strictness, Supplied, readers};
 use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonId, Outcome, RunDigest, canonical::shorten};
@@ -23,6 +23,7 @@ use folklore_scope::{
 use folklore_store::{
     catalogue::Analysis,
     learn::{self, Draft, Induced},
+    lesson_class::Classified,
     run::{Run, digest_hex},
     sameness::{Advice, FixKey, text_hash},
     storage::{
@@ -254,7 +255,7 @@ impl<'a> Pipeline<'a> {
 
     /// Stages a recovery or correction unless the bank has it or it awaits confirmation, and counts its runs.
     fn add_label_free(&mut self, mut draft: Draft, runs: &[&Run], session: Option<&str>) {
-        let is_rule = draft.fields.tags.has(CORRECTION);
+        let is_rule = draft.fields.class().is_instruction();
         if self.dedup.is_explained(&draft.fields, runs) || (is_rule && self.has_fleet_agent(runs)) {
             return;
         }

@@ -19,13 +19,13 @@ use std::{
 
 use folklore_api::{ApiError, ApiResult, BankLabel, MIN_ID_PREFIX};
 use folklore_config::{LessonSet, has_tokens, mailboxes::is_sandbox, private_files::HOOKS_DIR};
-use folklore_fixes::tags::{CORRECTION, EPISODE, Tags};
+use folklore_fixes::tags::Tags;
 use folklore_privacy::{PrivacyReason, is_automatic, pieces, private_values_of, routine::effective_words};
 use folklore_protocol::{Evidence, Lesson, LessonDraft, LessonId, State};
 use folklore_scope::{PACKAGE_LINE, PackageVersions, package_of};
 use folklore_store::{
     learn::INDUCED_BY,
-    lesson_class::Classified,
+    lesson_class::{Classified, LessonMark},
     memo::Memo,
     redact::{Classes, fires},
     storage::bank::BankInfo,
@@ -229,7 +229,7 @@ impl Approvals {
 
     /// Whether this node's user wrote the rule, with `teach` or in a prompt, and did not mark it as risky.
     fn is_users_rule(&self, lesson: &Lesson) -> bool {
-        if !lesson.tags.has(CORRECTION) || lesson.tags.has(EPISODE) || lesson.tags.has(RISKY_TAG) {
+        if !lesson.class().is_instruction() || lesson.class().is_episode() || lesson.tags.has(RISKY_TAG) {
             return false;
         }
         let is_users = |evidence: &Evidence| {
@@ -270,7 +270,7 @@ impl Approvals {
         }
         // Quoting and redaction change the text a little, so three quarters of the words are enough.
         let words: BTreeSet<&str> = pieces(command).collect();
-        for id in self.library.catalogue.tagged_ids(&[CORRECTION]) {
+        for id in self.library.catalogue.tagged_ids(&[LessonMark::Instruction.tag()]) {
             let Some(rule) = self.library.catalogue.lesson(&id)? else { continue };
             let typed = pieces(&rule.content).filter(|word| words.contains(word)).count();
             if typed * 4 >= pieces(&rule.content).count() * 3 && self.inherent_danger(&rule).is_some() {

@@ -13,6 +13,7 @@ use folklore_fixes::{
 };
 use folklore_protocol::Lesson;
 use folklore_scope::{PATHS_TAG, TEAM_TAG};
+use folklore_store::lesson_class::Classified;
 
 use super::{
     Candidate, Selector, compact,
@@ -209,7 +210,7 @@ impl Selector<'_> {
         let mut known = self.of_project(Section::Facts, CANDIDATES);
         let has_many = known.len() + self.unsent_count() >= CANDIDATES;
         let mut ids: BTreeSet<_> = known.iter().map(|it| it.candidate.lesson.id()).collect();
-        for_errors.retain(|it| ids.insert(it.lesson.id()) && !it.lesson.tags.is_users_word() && self.may_brief(it));
+        for_errors.retain(|it| ids.insert(it.lesson.id()) && !it.lesson.class().is_users_word() && self.may_brief(it));
         for candidate in for_errors {
             let reports = self.library.report_counts(&candidate);
             if !is_mostly_irrelevant(reports) && !candidate.lesson.tags.has(PATHS_TAG) {
@@ -265,7 +266,7 @@ impl Selector<'_> {
         }
         ranked.sort_by_cached_key(|(is_latest, rank, at)| {
             let candidate = &known[*at].candidate;
-            Reverse((!self.counts(candidate).is_blocked, *is_latest, *rank, candidate.lesson.tags.is_by_model()))
+            Reverse((!self.counts(candidate).is_blocked, *is_latest, *rank, candidate.lesson.class().is_by_model()))
         });
         ranked.into_iter().map(|(_, rank, at)| (rank, known[at].candidate.clone())).collect()
     }
@@ -275,5 +276,5 @@ impl Selector<'_> {
 fn repeats_client_tool(lesson: &Lesson) -> bool {
     const TOOLS: [&str; 9] =
         ["Read", "Edit", "MultiEdit", "Write", "Grep", "Glob", "read_file", "replace", "apply_patch"];
-    !lesson.tags.is_by_model() && leading_code(&lesson.applies_when).is_some_and(|tool| TOOLS.contains(&tool))
+    !lesson.class().is_by_model() && leading_code(&lesson.applies_when).is_some_and(|tool| TOOLS.contains(&tool))
 }

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use folklore_banks::{all_shards, wait};
-use folklore_fixes::tags::{CORRECTION, DECISION, FACT};
 use folklore_protocol::{BankId, Lesson};
 use folklore_scope::environment;
 use folklore_store::{
     catalogue::{Query, QueryOptions},
+    lesson_class::LessonMark,
     sameness::Wording,
 };
 
@@ -52,7 +52,7 @@ impl Selector<'_> {
         found.extend(self.eligibility.remote.iter().filter_map(|hit| self.eligibility.remote_candidate(hit)));
         // In a bank of many projects, the best matches may all be other projects' lessons.
         for project in &self.eligibility.projects {
-            for tag in [FACT, DECISION, CORRECTION] {
+            for tag in [LessonMark::Fact.tag(), LessonMark::Decision.tag(), LessonMark::Instruction.tag()] {
                 found.extend(self.eligibility.tagged(&[project, tag]));
             }
         }
@@ -73,7 +73,7 @@ impl Selector<'_> {
 
     /// The project's rules that read like the opposite of `rule`.
     pub fn opposite_rules(&self, rule: &Lesson) -> Vec<Candidate> {
-        let mut rules = self.eligibility.in_project(CORRECTION);
+        let mut rules = self.eligibility.in_project(LessonMark::Instruction.tag());
         rules.retain(|it| self.eligibility.is_in_scope(&it.lesson) && may_conflict(rule, &it.lesson));
         rules.retain(|it| self.eligibility.is_valid(&it.lesson) && !self.eligibility.is_held(&it.lesson));
         rules

@@ -16,7 +16,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use folklore_api::{FOOTER, QUOTE, Reliance, SHORT_ID_CHARS, short_id};
-use folklore_fixes::tags::{CORRECTION, EPISODE, Tags};
+use folklore_fixes::tags::Tags;
 use folklore_protocol::{
     LessonDraft,
     canonical::{Lines, normalise},
@@ -250,7 +250,8 @@ fn advice(lesson: &LessonDraft, context: bool) -> String {
     }
     let mut text = lesson.content.clone();
     // The content of a recovery lesson or a rule already says when it applies.
-    let states_condition = lesson.tags.fix().is_some() || lesson.tags.has(EPISODE) || lesson.tags.has(CORRECTION);
+    let states_condition =
+        lesson.tags.fix().is_some() || lesson.class().is_episode() || lesson.class().is_instruction();
     if context && !states_condition {
         for (label, field) in [("When: ", &triggers::condition(lesson)), ("", &lesson.title)] {
             if !repeats(field, &text) {

@@ -244,7 +244,7 @@ impl<'a> Eligibility<'a> {
         } else {
             self.projects.iter().flat_map(|project| self.tagged(&[project, tag])).collect()
         };
-        found.sort_by_key(|it| !it.lesson.tags.is_by_model());
+        found.sort_by_key(|it| !it.lesson.class().is_by_model());
         found
     }
 

@@ -3,9 +3,10 @@
 use folklore_fixes::{
     ToolKind, is_mistaken_error,
     lesson_text::{FixAdvice, FixCondition, leading_code, rejection_in},
-    tags::{EPISODE, RECOVERY, Tags, UNPROMPTED},
+    tags::{Tags, UNPROMPTED},
 };
 use folklore_protocol::Lesson;
+use folklore_store::lesson_class::Classified;
 
 /// The starts of a remedy that calls another tool.
 const CALLS: [&str; 2] = ["call `", "first call `"];
@@ -17,7 +18,7 @@ const READERS: &str = "curl wget http https xh lynx w3m gh glab jira ssh nc mail
 /// The line that a lesson was learned from, if that is no error: a person's refusal of a call, or a test that passed.
 /// Earlier releases have stored such lessons, and their nodes still send them.
 pub(crate) fn mistaken_error(lesson: &Lesson) -> Option<&str> {
-    let error = if lesson.tags.fix().is_some() || lesson.tags.has(EPISODE) {
+    let error = if lesson.tags.fix().is_some() || lesson.class().is_episode() {
         FixCondition::parse(&lesson.applies_when)?.error
     } else {
         rejection_in(&lesson.content)?
@@ -39,7 +40,7 @@ pub(crate) struct ExtractedFix<'a> {
 impl<'a> ExtractedFix<'a> {
     /// `None` for any other lesson.
     pub fn of(lesson: &'a Lesson) -> Option<Self> {
-        if !lesson.tags.has(RECOVERY) || lesson.tags.fix().is_none() {
+        if !lesson.class().is_fix() || lesson.tags.fix().is_none() {
             return None;
         }
         Some(Self {

@@ -45,8 +45,7 @@ impl<'a> Fallbacks<'a> {
         let reads = store.watch_reads();
         self.read_findings(&mut cached);
         let may_have_proposals = || store.banks().iter().any(|bank| self.library.has_approval_switch(bank));
-        if !cached.suspects.is_empty() || may_have_proposals() || catalogue.has_tagged(&[LessonMark::Rule.index_key()])
-        {
+        if !cached.suspects.is_empty() || may_have_proposals() || catalogue.has_tagged(&[LessonMark::Rule.tag()]) {
             for bank in store.banks() {
                 let plan = self.plan(&bank, &mut cached).unwrap_or_default();
                 catalogue.set_overrides(&bank.id, plan.overrides.clone());
@@ -131,7 +130,7 @@ impl<'a> Fallbacks<'a> {
     /// A hold is otherwise found only when a search returns the lesson, which is too late for that search.
     fn check_new_rules(self, cached: &mut Cached) {
         let catalogue = &self.library.catalogue;
-        let (ids, next) = catalogue.tagged_ids_from(LessonMark::Rule.index_key(), cached.rules_read);
+        let (ids, next) = catalogue.tagged_ids_from(LessonMark::Rule.tag(), cached.rules_read);
         let banks = catalogue.banks();
         let is_replaced =
             |id| banks.iter().any(|bank| catalogue.assess(&bank.id, id).is_some_and(|it| it.basis == Basis::Replaced));

@@ -11,10 +11,14 @@
 use std::{cmp::Reverse, collections::BTreeMap, sync::LazyLock};
 
 use folklore_api::short_id;
-use folklore_fixes::tags::{ALL_PROJECTS, CORRECTION, FOLDS_PREFIX, Tags};
+use folklore_fixes::tags::{ALL_PROJECTS, FOLDS_PREFIX, Tags};
 use folklore_protocol::{AuthorId, History, Lesson, LessonId};
 use folklore_scope::Scope;
-use folklore_store::{memo::Memo, sameness::Profile};
+use folklore_store::{
+    lesson_class::{Classified, LessonMark},
+    memo::Memo,
+    sameness::Profile,
+};
 
 use super::{Candidate, Eligibility, support};
 
@@ -62,7 +66,7 @@ fn is_wording_of(latest: &Lesson, other: &Lesson) -> bool {
 impl Eligibility<'_> {
     /// The correction or the later rule under which a lesson is folded.
     pub fn folded_under(&self, lesson: &Lesson) -> Option<LessonId> {
-        if lesson.tags.has(CORRECTION) {
+        if lesson.class().is_instruction() {
             return self.reversed_rules.get_or_init(|| self.find_reversed_rules()).get(&lesson.id()).copied();
         }
         let correction = self.tagged(&[&folds_tag(&lesson.id())]).into_iter().find(|it| self.is_deliverable(it))?;
@@ -71,8 +75,8 @@ impl Eligibility<'_> {
     }
 
     fn find_reversed_rules(&self) -> BTreeMap<LessonId, LessonId> {
-        let mut rules = self.in_project(CORRECTION);
-        rules.extend(self.tagged(&[ALL_PROJECTS, CORRECTION]));
+        let mut rules = self.in_project(LessonMark::Instruction.tag());
+        rules.extend(self.tagged(&[ALL_PROJECTS, LessonMark::Instruction.tag()]));
         let profiles: Vec<_> = rules.iter().map(|rule| Profile::of(&rule.lesson)).collect();
         let mut reversed = BTreeMap::new();
         for (earlier, profile) in rules.iter().zip(&profiles) {

@@ -50,7 +50,7 @@ impl<E: Entries> LessonIndex<E> {
 pub(crate) struct RoutineVersions(pub HashMap<RoutineVersion, Vec<LessonId>>);
 
 impl Entries for RoutineVersions {
-    const TAG: &'static str = LessonMark::Routine.index_key();
+    const TAG: &'static str = LessonMark::Routine.tag();
 
     fn add(&mut self, lesson: &Lesson) {
         if lesson.class().is_routine() {

@@ -30,13 +30,13 @@ mod source;
 use std::iter::once_with;
 
 use folklore_api::OtherBanks;
-use folklore_fixes::{
-    Analysis, ErrorSignature, ToolError,
-    tags::{DECISION, FACT, Tags},
-};
+use folklore_fixes::{Analysis, ErrorSignature, ToolError};
 use folklore_pacing::timing;
 use folklore_protocol::{BankId, Lesson, LessonDraft, LessonId, State};
-use folklore_store::catalogue::{Query, QueryOptions};
+use folklore_store::{
+    catalogue::{Query, QueryOptions},
+    lesson_class::{Classified, LessonMark},
+};
 
 pub(crate) use self::phrases::TextOrigin;
 use self::search::Matches;
@@ -71,7 +71,9 @@ impl Selector<'_> {
     /// Most later prompts continue a task, so any other lesson that is merely similar would be noise.
     pub fn for_later_prompt(mut self, prompt: &str) -> Selection {
         let catalogue = &self.library.catalogue;
-        let has_any = |project: &String| [FACT, DECISION].iter().any(|tag| catalogue.has_tagged(&[project, tag]));
+        let has_any = |project: &String| {
+            [LessonMark::Fact.tag(), LessonMark::Decision.tag()].iter().any(|tag| catalogue.has_tagged(&[project, tag]))
+        };
         // Only a holder knows all phrases of a query-only bank. It gets every prompt only if the user opted in.
         let may_ask =
             self.eligibility.trusted.iter().any(|bank| catalogue.query_only(bank).is_some_and(|it| it.hook_queries));
@@ -87,9 +89,9 @@ impl Selector<'_> {
             && (may_ask || self.eligibility.projects.iter().any(has_any))
         {
             let mut matches = asked.unwrap_or_else(|| self.stored_matches(prompt));
-            matches.retain(|it| self.eligibility.is_of_project(&it.lesson) && it.lesson.tags.is_fact_or_decision());
+            matches.retain(|it| self.eligibility.is_of_project(&it.lesson) && it.lesson.class().is_fact_or_decision());
             if Analysis::of_prompt(prompt).is_none() {
-                matches.retain(|it| it.lesson.tags.has(DECISION) || !self.library.is_mostly_irrelevant(it));
+                matches.retain(|it| it.lesson.class().is_decision() || !self.library.is_mostly_irrelevant(it));
             }
             self.take(matches, 1);
         }

@@ -10,7 +10,7 @@ use std::{
 
 use folklore_api::{AskedPeers, DEFAULT_DEADLINE_MS, Scope};
 use folklore_banks::EngineHandle;
-use folklore_fixes::tags::{RECOVERY, TRIGGERS, Tags};
+use folklore_fixes::tags::{TRIGGERS, Tags};
 use folklore_privacy::redacted;
 use folklore_protocol::{
     BankId, Lesson, LessonId, RankedLesson, Search, SearchOutcome, canonical::shorten, message::MAX_QUERY_BYTES,
@@ -18,6 +18,7 @@ use folklore_protocol::{
 use folklore_scope::{PATHS_TAG, TEAM_TAG};
 use folklore_store::{
     catalogue::{Catalogue, Query, QueryOptions, RemoteHits},
+    lesson_class::Classified,
     phrases::without_escapes,
     run::{clean, elide},
     storage::bank::BankInfo,
@@ -256,7 +257,7 @@ fn cache_for_unsent_text(catalogue: &Catalogue, hits: &RemoteHits, bank: &BankId
     let room = catalogue.query_only(bank).map_or(0, |settings| settings.cache_lessons.div_ceil(2));
     let is_needed = |lesson: &Lesson| {
         let tags = &lesson.tags;
-        tags.has(PATHS_TAG) || tags.has(RECOVERY) || (tags.has(TRIGGERS) && projects.iter().any(|it| tags.has(it)))
+        tags.has(PATHS_TAG) || lesson.class().is_fix() || (tags.has(TRIGGERS) && projects.iter().any(|it| tags.has(it)))
     };
     let lessons = hits.iter().filter(|hit| hit.bank == *bank).map(|hit| &hit.offer.lesson);
     let ids = lessons.filter(|lesson| is_needed(lesson)).take(room).map(|lesson| lesson.id());

@@ -42,7 +42,7 @@ impl Lineage {
     /// The removals of rules that are in force in any bank, the latest first.
     pub fn removals(&self, library: &Library) -> ApiResult<Vec<Removal>> {
         let catalogue = &library.catalogue;
-        let rules = LazyCell::new(|| BTreeSet::from_iter(catalogue.tagged_ids(&[LessonMark::Rule.index_key()])));
+        let rules = LazyCell::new(|| BTreeSet::from_iter(catalogue.tagged_ids(&[LessonMark::Rule.tag()])));
         // A lesson without its text has no tags to go by.
         self.removals_among(library, |_, id| rules.contains(id) || !catalogue.holds(id))
     }

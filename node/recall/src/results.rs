@@ -8,7 +8,7 @@ pub mod wording;
 use std::collections::BTreeSet;
 
 use folklore_api::{ApiResult, short_id};
-use folklore_fixes::tags::{CORRECTION, DECISION, Tags};
+use folklore_fixes::tags::Tags;
 use folklore_privacy::is_automatic;
 use folklore_protocol::{
     BankId, Evidence, Lesson, LessonId, LessonKind, Standing,
@@ -16,9 +16,12 @@ use folklore_protocol::{
 };
 use folklore_scope::environment::environment_of;
 use folklore_stats::{BankLesson, RunKey};
-use folklore_store::storage::{
-    bank::BankInfo,
-    runs::log::{RunId, RunInfo},
+use folklore_store::{
+    lesson_class::Classified,
+    storage::{
+        bank::BankInfo,
+        runs::log::{RunId, RunInfo},
+    },
 };
 
 pub(crate) use super::result_index::BankView;
@@ -208,13 +211,13 @@ pub fn rests_on_right_answer(evidence: &Evidence) -> bool {
 /// Whether a person wrote a lesson, or a model may have recorded in it what a person said.
 pub fn may_be_persons_word(lesson: &Lesson, standing: &Standing) -> bool {
     // A model's lesson from a grader's correction has the decision tag, but it is not a user's decision.
-    let is_decision = lesson.tags.has(DECISION) && !lesson.tags.has(ONE_SUBJECT_TAG);
+    let is_decision = lesson.class().is_decision() && !lesson.tags.has(ONE_SUBJECT_TAG);
     let may_be_users = |evidence: &Evidence| {
         !is_automatic(evidence)
             || evidence.induced_by == TIDY_AUTHOR
             || (evidence.judged_by == FROM_CONVERSATION && lesson.kind != LessonKind::Pitfall)
     };
-    lesson.tags.has(CORRECTION) || is_decision || standing.evidence.iter().any(may_be_users)
+    lesson.class().is_instruction() || is_decision || standing.evidence.iter().any(may_be_users)
 }
 
 impl Candidate {
@@ -227,8 +230,10 @@ impl Candidate {
                 && evidence.induced_by != TIDY_AUTHOR
                 && !rests_on_right_answer(evidence)
         };
-        let is_marked =
-            tags.is_users_word() || tags.has(SAFETY_TAG) || tags.has(GUESS_TAG) || tags.errors().next().is_some();
+        let is_marked = self.lesson.class().is_users_word()
+            || tags.has(SAFETY_TAG)
+            || tags.has(GUESS_TAG)
+            || tags.errors().next().is_some();
         !is_marked && self.standing.evidence.iter().all(is_reflected)
     }
 }

@@ -113,7 +113,7 @@ impl Library {
     /// The current routines of a bank that keep failing.
     pub(crate) fn failing_routines(&self, bank: &BankId) -> BTreeMap<LessonId, RoutineRecord> {
         let mut failing = BTreeMap::new();
-        for id in self.catalogue.tagged_ids(&[LessonMark::Routine.index_key()]) {
+        for id in self.catalogue.tagged_ids(&[LessonMark::Routine.tag()]) {
             if let Some(routine) = self.current(bank, &id).filter(|it| it.bank == *bank)
                 && let Some(record) = self.routine_record(bank, &routine.lesson)
                 && matches!(record.state, RoutineState::Suspended | RoutineState::Retrying)

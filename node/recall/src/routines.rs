@@ -32,7 +32,7 @@ pub enum Refusal {
 
 impl Library {
     pub fn has_routines(&self) -> bool {
-        self.catalogue.has_tagged(&[LessonMark::Routine.index_key()])
+        self.catalogue.has_tagged(&[LessonMark::Routine.tag()])
     }
 
     /// The ids of all stored routines, which a search must leave out.

@@ -46,7 +46,7 @@ impl Library {
     /// The current rules of a bank that do worse than an earlier version.
     pub fn regressions(&self, bank: &BankId) -> BTreeMap<LessonId, Regression> {
         let mut found = self.records.regressions.get_or_compute(self.bank_state(bank), || {
-            let rules = self.catalogue.tagged_ids(&[LessonMark::Rule.index_key()]).into_iter();
+            let rules = self.catalogue.tagged_ids(&[LessonMark::Rule.tag()]).into_iter();
             let current = rules.filter(|id| self.catalogue.teaches(bank, id));
             current.filter_map(|id| Some((id, self.regression(bank, &id, OwnRuns::Published)?))).collect()
         });

@@ -3,10 +3,7 @@
 use std::collections::BTreeSet;
 
 use folklore_api::SetAsideReason;
-use folklore_fixes::{
-    lesson_text::leading_code,
-    tags::{RECOVERY, Tags},
-};
+use folklore_fixes::{lesson_text::leading_code, tags::Tags};
 use folklore_protocol::Lesson;
 use folklore_scope::{
     Place, Scope, TEAM_TAG, environment::environment_of, exception_tag, exception_tags, os_of, package_of,
@@ -80,7 +77,7 @@ impl Eligibility<'_> {
         if self.audience.tools.is_empty() {
             return true;
         }
-        if !lesson.tags.has(RECOVERY) {
+        if !lesson.class().is_fix() {
             let named = tagged_tools(&lesson.tags);
             // A playbook's part may name more tools than it has tags for.
             let names_own_tool =

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_api::ReportCounts;
 use folklore_banks::Adviser;
-use folklore_fixes::tags::{ALL_PROJECTS, RECOVERY, TRIGGERS};
+use folklore_fixes::tags::{ALL_PROJECTS, TRIGGERS};
 use folklore_privacy::SharedImports;
 use folklore_protocol::{
     BankId, LessonId, RankedLesson, Record, RecordId, Search, SearchHits, results::BankResults, rulebook::Revision,
@@ -15,7 +15,7 @@ use folklore_protocol::{
 use folklore_scope::{PATHS_TAG, TEAM_TAG};
 use folklore_store::{
     catalogue::{Catalogue, QueryOptions},
-    lesson_class::Classified,
+    lesson_class::{Classified, LessonMark},
     phrases::Haystack,
 };
 
@@ -135,9 +135,9 @@ impl Holder {
             found.extend(best(&[ALL_PROJECTS, PATHS_TAG]));
             found.extend(best(&[TEAM_TAG, TRIGGERS]));
             // A tool's fix is given in any project, and a run may have taught it without one.
-            found.extend(self.fixes.get(&self.library, *bank, &[RECOVERY], CANDIDATES, None));
+            found.extend(self.fixes.get(&self.library, *bank, &[LessonMark::Fix.tag()], CANDIDATES, None));
         } else {
-            found.extend(self.fixes.get(&self.library, *bank, &[project, RECOVERY], CANDIDATES, None));
+            found.extend(self.fixes.get(&self.library, *bank, &[project, LessonMark::Fix.tag()], CANDIDATES, None));
         }
         found.iter().map(|listed| listed.lesson.id()).collect()
     }

@@ -181,7 +181,7 @@ impl Incoming {
     fn read_next(&mut self) -> Vec<LessonId> {
         let catalogue = self.panels.ingest.catalogue();
         if self.subject == Subject::Routines {
-            let (ids, next) = catalogue.tagged_ids_from(LessonMark::Routine.index_key(), self.read);
+            let (ids, next) = catalogue.tagged_ids_from(LessonMark::Routine.tag(), self.read);
             self.read = next;
             return ids;
         }

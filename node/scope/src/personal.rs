@@ -4,11 +4,9 @@
 //! user's sentence is about the project or about the user. The tags are stored in signed lessons, so their spelling is
 //! fixed.
 
-use folklore_fixes::{
-    lesson_text::rule_in,
-    tags::{CORRECTION, Tags},
-};
+use folklore_fixes::{lesson_text::rule_in, tags::Tags};
 use folklore_protocol::{BankId, History, LessonDraft};
+use folklore_store::lesson_class::Classified;
 
 /// The start of the tags that record a lesson's scope.
 pub const SCOPE_PREFIX: &str = "scope:";
@@ -33,7 +31,7 @@ pub fn is_exception(lesson: &LessonDraft) -> bool {
 
 /// The user's sentence, if the rules took this lesson from a prompt.
 pub fn words_from_prompt(lesson: &LessonDraft) -> Option<&str> {
-    rule_in(&lesson.content).filter(|_| lesson.tags.has(CORRECTION))
+    rule_in(&lesson.content).filter(|_| lesson.class().is_instruction())
 }
 
 /// Tags a lesson as personal. It goes to the bank `local` in place of `intended`.

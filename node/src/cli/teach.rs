@@ -9,13 +9,16 @@ use folklore_api_server::MAX_TEACH_BYTES;
 use folklore_banks::local_bank;
 use folklore_client::typed;
 use folklore_config::team_bank;
-use folklore_fixes::tags::{ALL_PROJECTS, CORRECTION, FACT, PROJECT_PREFIX};
+use folklore_fixes::tags::{ALL_PROJECTS, PROJECT_PREFIX};
 use folklore_ingest::title;
 use folklore_os::dirs;
 use folklore_privacy::readers::PRIVATE_TAG;
 use folklore_protocol::{MAX_TAGS, MAX_TASK_BYTES, State as LessonState};
 use folklore_recall::{OptionNames, teach_guidance};
-use folklore_store::run::{clean, one_line, shorten};
+use folklore_store::{
+    lesson_class::LessonMark,
+    run::{clean, one_line, shorten},
+};
 use folklore_workspace::{Project, touched::pattern_from_root};
 use serde_json::{Map, Value, json};
 
@@ -162,8 +165,8 @@ fn add_team(lesson: &mut Map<String, Value>, context: &Context) -> ApiResult<()>
         && tags.len() < MAX_TAGS - DERIVED_TAGS
     {
         tags.push(here.tag().into());
-        if !tags.contains(&json!(CORRECTION)) {
-            tags.push(FACT.into());
+        if !tags.contains(&json!(LessonMark::Instruction.tag())) {
+            tags.push(LessonMark::Fact.tag().into());
         }
     }
     Ok(())
@@ -199,7 +202,7 @@ async fn teach_rule(text: &str, mut args: TeachArgs, context: &mut Context) -> A
     if has_phrases {
         return teach_lesson(text, named, is_by_person, args, context).await;
     }
-    let mut tags = vec![CORRECTION.to_owned()];
+    let mut tags = vec![LessonMark::Instruction.tag().to_owned()];
     match &named {
         Some(project) => tags.extend(source_tags(project, &args)),
         // A replacement that is typed outside any project keeps the old lesson's projects.

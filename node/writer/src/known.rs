@@ -12,14 +12,18 @@ use std::{cmp::Reverse, sync::Arc};
 
 use folklore_api::{ApiResult, OtherBanks};
 use folklore_banks::{Shards, local_bank};
-use folklore_fixes::tags::{CORRECTION, DECISION, FACT, Tags};
+use folklore_fixes::tags::Tags;
 use folklore_ingest::{Ingest, Teacher};
 use folklore_privacy::{Readers, readers};
 use folklore_protocol::{BankId, Claim, Lesson, LessonDraft, LessonId, canonical::shorten};
 use folklore_recall::{Audience, Candidate, Lineage, redacted, reversals_of, support, track_of, triggers};
 use folklore_run_log::{CaseSource, Inquiry};
 use folklore_scope::{Place, USUAL_HOST_TAG};
-use folklore_store::{catalogue::RemoteHits, lesson_class::Classified, sameness::Wording};
+use folklore_store::{
+    catalogue::RemoteHits,
+    lesson_class::{Classified, LessonMark},
+    sameness::Wording,
+};
 
 use super::{
     input::JobInput,
@@ -242,7 +246,10 @@ impl KnownLessons {
         let audience = Audience { projects, ..Audience::new(Some(source.bank), OtherBanks::None) };
         let eligibility = self.teacher.eligibility(audience).with_remote(remote.clone());
         let mut found: Vec<Candidate> =
-            [FACT, DECISION, CORRECTION].iter().flat_map(|tag| eligibility.in_project(tag)).collect();
+            [LessonMark::Fact.tag(), LessonMark::Decision.tag(), LessonMark::Instruction.tag()]
+                .iter()
+                .flat_map(|tag| eligibility.in_project(tag))
+                .collect();
         found.sort_by_key(|candidate| Reverse(support(&candidate.standing)));
         found
     }

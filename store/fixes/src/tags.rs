@@ -1,25 +1,15 @@
 //! Lesson tags that carry structure. They are stored in signed lessons, so their spelling is fixed.
 
-/// Marks a lesson that gives the fix for an error.
-pub const RECOVERY: &str = "recovery";
 /// Marks a recovery draft whose run leaves doubt. A node teaches it, without this tag, once other tasks confirm it.
 pub const UNCONFIRMED: &str = "unconfirmed";
 /// Marks a recovery whose remedy no output of its run had named. Releases up to 0.1.7 did not check that.
 pub const UNPROMPTED: &str = "unprompted";
-/// Marks a standing correction from a user.
-pub const CORRECTION: &str = "correction";
 /// Followed by the hash of a normalised error line.
 pub const ERROR_PREFIX: &str = "error:";
 /// Followed by the hash of a normalised fix.
 pub const FIX_PREFIX: &str = "fix:";
 /// Followed by the identity of the project that a lesson was learned in.
 pub const PROJECT_PREFIX: &str = "project:";
-/// Marks a lesson that a model wrote about an episode.
-pub const EPISODE: &str = "episode";
-/// Marks a lesson about a project that may enter its briefing, such as a set-up step or a dead end.
-pub const FACT: &str = "project-fact";
-/// Marks a decision. It concerns few tasks, so only its phrases or a matching task bring it up.
-pub const DECISION: &str = "project-decision";
 /// Marks a rule that holds in every project.
 pub const ALL_PROJECTS: &str = "all-projects";
 /// Marks a lesson that has trigger phrases.
@@ -79,21 +69,6 @@ pub trait Tags: AsRef<[String]> {
     /// The values of [`EXPIRES_PREFIX`].
     fn last_days(&self) -> impl Iterator<Item = &str> {
         self.as_ref().iter().filter_map(|tag| tag.strip_prefix(EXPIRES_PREFIX))
-    }
-
-    /// Whether the lesson was offered about a project, without a request.
-    fn is_fact_or_decision(&self) -> bool {
-        self.has(FACT) || self.has(DECISION)
-    }
-
-    /// Whether the lesson records what the user decided or ruled, rather than what an agent found out.
-    fn is_users_word(&self) -> bool {
-        self.has(DECISION) || self.has(CORRECTION)
-    }
-
-    /// Whether the lesson is of a kind that models write: an episode's lesson, a fact or a decision.
-    fn is_by_model(&self) -> bool {
-        self.has(EPISODE) || self.is_fact_or_decision()
     }
 }
 

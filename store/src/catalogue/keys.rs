@@ -11,11 +11,12 @@ use std::{
     sync::{Arc, LazyLock},
 };
 
-use folklore_fixes::tags::{RECOVERY, TRIGGERS, Tags};
+use folklore_fixes::tags::{TRIGGERS, Tags};
 use folklore_protocol::{History, LessonDraft};
 
 use crate::{
     example::SituationKey,
+    lesson_class::Classified,
     phrases::PhraseHash,
     search::{
         index::dense::SlotSet,
@@ -107,7 +108,7 @@ pub(super) fn fold_case_and_spacing(text: &str) -> String {
 
 /// Whether a lesson is the fix for one specific error. The word "recovery" alone may be a user's own tag.
 pub(super) fn is_recovery(lesson: &LessonDraft) -> bool {
-    lesson.tags.has(RECOVERY) && lesson.tags.errors().next().is_some()
+    lesson.class().is_fix() && lesson.tags.errors().next().is_some()
 }
 
 #[derive(Debug, Default)]

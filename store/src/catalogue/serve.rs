@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use folklore_fixes::tags::{CORRECTION, TRIGGERS};
+use folklore_fixes::tags::TRIGGERS;
 use folklore_protocol::{BankId, Lesson, LessonId, LessonKind, Record, Search, SearchHits, TermStatistics};
 
 use super::{
@@ -10,6 +10,7 @@ use super::{
     remote::statistics::report, secret_in, tags::tagged, task_key, term_corpus::TermCorpus,
 };
 use crate::{
+    lesson_class::LessonMark,
     phrases::Haystack,
     search::{
         index::{dense::SlotSet, lexical::Statistics},
@@ -109,7 +110,7 @@ fn matches(
     let mut to_cache = Vec::new();
     if let Some(project) = search.project.as_deref() {
         let of = |kinds| QueryOptions { k: PROJECT_LESSONS, kinds, ..options.clone() };
-        let corrections = tagged(index, &index.read(), &[project, CORRECTION], &of(Vec::new()));
+        let corrections = tagged(index, &index.read(), &[project, LessonMark::Instruction.tag()], &of(Vec::new()));
         let pitfalls = tagged(index, &index.read(), &[project], &of(vec![LessonKind::Pitfall]));
         extra.extend(corrections.into_iter().chain(pitfalls).map(|listed| listed.lesson));
         let best = QueryOptions { k: PROJECT_PHRASE_LESSONS, ..options.clone() };

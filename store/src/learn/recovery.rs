@@ -5,7 +5,10 @@ use folklore_protocol::{Evidence, Outcome};
 use folklore_protocol::{LessonDraft, LessonKind, MAX_CONDITION_BYTES, MAX_DOMAIN_BYTES, MAX_TITLE_BYTES};
 
 use super::draft::{Draft, Given, evidence};
-use crate::run::{Run, one_line, shorten};
+use crate::{
+    lesson_class::LessonMark,
+    run::{Run, one_line, shorten},
+};
 
 /// The recovery and correction lessons of a run, except for fixes that the run copied from an injected lesson.
 pub(super) fn lessons(run: &Run, given: Given<'_>) -> Vec<Draft> {
@@ -43,7 +46,7 @@ fn was_injected(recovery: &Recovery, run: &Run, given: Given<'_>) -> bool {
 }
 
 fn of_recovery(recovery: Recovery) -> LessonDraft {
-    let mut tags = vec![tags::RECOVERY.to_owned(), recovery.error_tag, recovery.fix_tag];
+    let mut tags = vec![LessonMark::Fix.tag().to_owned(), recovery.error_tag, recovery.fix_tag];
     if !recovery.is_conclusive {
         tags.push(tags::UNCONFIRMED.to_owned());
     }
@@ -71,6 +74,6 @@ fn of_correction(rule: String) -> LessonDraft {
         content: lesson_text::standing_rule(&rule),
         task: rule,
         domain: String::new(),
-        tags: vec![tags::CORRECTION.to_owned()],
+        tags: vec![LessonMark::Instruction.tag().to_owned()],
     }
 }

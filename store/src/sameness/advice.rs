@@ -5,11 +5,14 @@
 
 use folklore_fixes::{
     lesson_text::{FixAdvice, rule_in},
-    tags::{CORRECTION, Tags},
+    tags::Tags,
 };
 use folklore_protocol::LessonDraft;
 
-use crate::phrases::{self, FILLER};
+use crate::{
+    lesson_class::Classified,
+    phrases::{self, FILLER},
+};
 
 /// Shorter content, such as "Twice.", may depend on its title.
 const MIN_STANDALONE_WORDS: usize = 4;
@@ -34,7 +37,7 @@ impl Advice {
             }
         }
         // A rule always applies, and one remedy may answer many errors. Any other condition is part of the advice.
-        let is_conditional = lesson.tags.errors().next().is_none() && !lesson.tags.has(CORRECTION);
+        let is_conditional = lesson.tags.errors().next().is_none() && !lesson.class().is_instruction();
         // Trigger phrases say how a lesson is found, not when its advice holds.
         let stated = phrases::condition(lesson);
         let condition = if is_conditional { &stated } else { command };
@@ -88,6 +91,7 @@ mod tests {
     use folklore_protocol::LessonKind;
 
     use super::*;
+    use crate::lesson_class::LessonMark;
 
     fn advice(content: &str, applies_when: &str, tags: &[&str]) -> Advice {
         Advice::of(&LessonDraft {
@@ -104,7 +108,7 @@ mod tests {
 
     #[test]
     fn only_wording_without_meaning_is_ignored() {
-        let rule = |text| advice(text, "", &[CORRECTION]);
+        let rule = |text| advice(text, "", &[LessonMark::Instruction.tag()]);
         for same in ["A user's standing rule: We always use pnpm here.", "Please  use pnpm!", "use pnpm"] {
             assert_eq!(rule(same), rule("Use pnpm."), "{same}");
         }

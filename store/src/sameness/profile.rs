@@ -2,15 +2,11 @@
 
 use std::sync::{Arc, LazyLock, OnceLock};
 
-use folklore_fixes::{
-    Demands,
-    lesson_text::rule_in,
-    tags::{CORRECTION, FACT, Tags},
-};
+use folklore_fixes::{Demands, lesson_text::rule_in};
 use folklore_protocol::{Lesson, LessonDraft, LessonId};
 
 use super::{advice::Advice, wording::Wording};
-use crate::{memo::Memo, phrases};
+use crate::{lesson_class::Classified, memo::Memo, phrases};
 
 const CACHED_PROFILES: usize = 1_024;
 
@@ -70,7 +66,7 @@ impl Profile {
     }
 
     fn is_rule(&self) -> bool {
-        self.lesson.tags.has(CORRECTION)
+        self.lesson.class().is_instruction()
     }
 
     fn demands(&self) -> &Demands {
@@ -84,12 +80,12 @@ impl Profile {
 
     /// Only the facts that agents offer come in many wordings. What a user ruled or decided is never compared loosely.
     fn is_comparable_to(&self, other: &Self) -> bool {
-        let is_exempt = |it: &Self| it.lesson.tags.is_users_word() || it.is_restricted();
+        let is_exempt = |it: &Self| it.lesson.class().is_users_word() || it.is_restricted();
         (self.is_fact() || other.is_fact()) && !is_exempt(self) && !is_exempt(other)
     }
 
     fn is_fact(&self) -> bool {
-        self.lesson.tags.has(FACT)
+        self.lesson.class().is_fact()
     }
 
     /// Whether its author limited it to a situation that its text does not state.

@@ -228,14 +228,14 @@ impl Lessons {
         let mut by_project: BTreeMap<String, Vec<LessonId>> = BTreeMap::new();
         let mut seen = HashSet::new();
         for shard in shards.ids() {
-            for id in catalogue.withdrawn_tagged_ids(shard, &[LessonMark::Rule.index_key()]) {
+            for id in catalogue.withdrawn_tagged_ids(shard, &[LessonMark::Rule.tag()]) {
                 if !seen.contains(&id)
                     && let Some(rule) = catalogue.lesson(&id)?
                 {
                     let project = rule.tags.projects().next();
                     let ids = project.map_or_else(
                         || vec![id],
-                        |tag| catalogue.withdrawn_tagged_ids(shard, &[tag, LessonMark::Rule.index_key()]),
+                        |tag| catalogue.withdrawn_tagged_ids(shard, &[tag, LessonMark::Rule.tag()]),
                     );
                     seen.extend(ids.iter().copied());
                     by_project.entry(project::main_name(&rule.tags)).or_default().extend(ids);

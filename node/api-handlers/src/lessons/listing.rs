@@ -183,7 +183,7 @@ impl Lessons {
         let mut unsearched = 0;
         let tags = query.project.as_deref().and_then(|name| self.project_tags(name, banks));
         // The few routines may be older than a window of all lessons.
-        let tags = if query.routines { Some(vec![LessonMark::Routine.index_key().to_owned()]) } else { tags };
+        let tags = if query.routines { Some(vec![LessonMark::Routine.tag().to_owned()]) } else { tags };
         let tags = tags.map_or(vec![None], |tags| tags.into_iter().map(Some).collect());
         for bank in banks {
             let mut ids = BTreeSet::new();

@@ -17,9 +17,9 @@ impl Lessons {
         let catalogue = &*self.banks.catalogue;
         let project = project::tag(&agent.project);
         let tags = if agent.project.is_empty() {
-            vec![LessonMark::PlaybookPart.index_key()]
+            vec![LessonMark::PlaybookPart.tag()]
         } else {
-            vec![&project, LessonMark::PlaybookPart.index_key()]
+            vec![&project, LessonMark::PlaybookPart.tag()]
         };
         let mut versions = Vec::new();
         for id in catalogue.tagged_ids(&tags).into_iter().rev().take(MAX_VERSIONS) {

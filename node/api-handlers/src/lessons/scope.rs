@@ -3,14 +3,17 @@
 use folklore_api::{ApiError, ApiResult, MCP_AGENT, SupersedeRequest};
 use folklore_banks::local_bank;
 use folklore_event_handlers::Conversations;
-use folklore_fixes::tags::{ALL_PROJECTS, CORRECTION, DECISION, FACT, PROJECT_PREFIX, Tags};
+use folklore_fixes::tags::{ALL_PROJECTS, PROJECT_PREFIX, Tags};
 use folklore_ingest::{ProjectSource, Role, Sharing, Stated};
 use folklore_protocol::Lesson;
 use folklore_scope::{
     Reach, Scope, StatedScope, environment,
     personal::{self, PERSONAL_TAG},
 };
-use folklore_store::storage::bank::BankInfo;
+use folklore_store::{
+    lesson_class::{LessonMark, LessonRoles},
+    storage::bank::BankInfo,
+};
 use folklore_workspace::project;
 
 use super::{Lessons, readers::visit_behind, teach::is_by_agent};
@@ -23,7 +26,7 @@ impl Lessons {
         request: &mut SupersedeRequest,
     ) -> ApiResult<()> {
         if self.is_for_all_projects(request) && visit_behind(conversations, &request.lesson, &request.when)?.is_none() {
-            request.lesson.tags.retain(|tag| tag != FACT && !tag.starts_with(PROJECT_PREFIX));
+            request.lesson.tags.retain(|tag| tag != LessonMark::Fact.tag() && !tag.starts_with(PROJECT_PREFIX));
         }
         let tags = &mut request.lesson.tags;
         if request.personal {
@@ -44,9 +47,9 @@ impl Lessons {
         }
         environment::mark_if_outside_production(tags);
         if request.decision {
-            tags.push(DECISION.into());
-        } else if !tags.has(CORRECTION) && (request.project.is_some() || !request.when.is_empty()) {
-            tags.push(FACT.into());
+            tags.push(LessonMark::Decision.tag().into());
+        } else if !LessonRoles::of(tags).is_instruction && (request.project.is_some() || !request.when.is_empty()) {
+            tags.push(LessonMark::Fact.tag().into());
         }
         Ok(())
     }
@@ -102,7 +105,8 @@ impl Lessons {
 
     /// Whether `mcp.all_projects` is set and applies to the request.
     fn is_for_all_projects(&self, request: &SupersedeRequest) -> bool {
-        let is_projects = request.decision || request.episode.is_some() || request.lesson.tags.has(CORRECTION);
+        let is_projects =
+            request.decision || request.episode.is_some() || LessonRoles::of(&request.lesson.tags).is_instruction;
         self.banks.home.config().mcp.all_projects && is_by_tool(request) && !is_projects
     }
 }

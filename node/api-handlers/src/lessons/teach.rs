@@ -5,14 +5,18 @@ use folklore_api::{
 };
 use folklore_banks::short_bank_id;
 use folklore_event_handlers::Conversations;
-use folklore_fixes::tags::{CORRECTION, PROJECT_PREFIX, Tags};
+use folklore_fixes::tags::{PROJECT_PREFIX, Tags};
 use folklore_ingest::{MAX_REPLACED, NewVersion, ProjectLesson, Replaced, Stated, add_expiry, title};
 use folklore_privacy::{readers::PRIVATE_TAG, redacted_passages};
 use folklore_protocol::{Evidence, Outcome};
 use folklore_recall::triggers;
 use folklore_run_log::{Authored, unknown_episode};
 use folklore_scope::personal::{EXCEPTION_TAG, PERSONAL_TAG, scope_tags};
-use folklore_store::{learn::Draft, lesson_class::Classified, storage::bank::BankInfo};
+use folklore_store::{
+    learn::Draft,
+    lesson_class::{Classified, LessonRoles},
+    storage::bank::BankInfo,
+};
 
 use super::Lessons;
 
@@ -77,8 +81,10 @@ impl Lessons {
             self.mark_exception(&mut lesson.tags, &mut old)?;
         }
         let is_agent = is_by_agent(lesson);
-        let is_about_project =
-            |tags: &[String]| tags.is_fact_or_decision() || (is_agent && tags.has(CORRECTION) && tags.has_project());
+        let is_about_project = |tags: &[String]| {
+            let roles = LessonRoles::of(tags);
+            roles.is_fact || roles.is_decision || (is_agent && roles.is_instruction && tags.has_project())
+        };
         let mut is_project_lesson = is_about_project(&lesson.tags);
         if let Some(first) = old.first() {
             let bank = self.banks.resolve(Some(&lesson.bank.clone().unwrap_or_else(|| first.bank.to_string())))?;

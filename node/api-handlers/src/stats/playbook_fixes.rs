@@ -44,7 +44,7 @@ impl<'a> PlaybookFixes<'a> {
             let mut standings = self.banks.iter().filter_map(|bank| self.catalogue.standing(id, Some(bank)));
             standings.any(|(_, state, _)| matches!(state, State::Trusted | State::Unproven))
         };
-        let ids = self.catalogue.tagged_ids(&[LessonMark::PlaybookPart.index_key()]).into_iter().rev().filter(is_given);
+        let ids = self.catalogue.tagged_ids(&[LessonMark::PlaybookPart.tag()]).into_iter().rev().filter(is_given);
         ids.take(MAX_PARTS)
             .filter_map(|id| self.catalogue.lesson(&id).ok()?)
             .filter(|it| !it.class().is_routine())

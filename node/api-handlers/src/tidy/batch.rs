@@ -1,11 +1,10 @@
 //! Cuts the next batch from the nominated lessons, and words it for a model.
 
 use folklore_api::{NominatedLesson, short_id};
-use folklore_fixes::tags::Tags;
 use folklore_protocol::LessonDraft;
 use folklore_recall::{compact::quote, redacted};
 use folklore_scope::Reach;
-use folklore_store::run::one_line;
+use folklore_store::{lesson_class::Classified, run::one_line};
 
 use super::survey::{Survey, SurveyedLesson};
 
@@ -67,7 +66,7 @@ impl<'a> Batch<'a> {
 
 fn render(entry: &SurveyedLesson) -> String {
     let mut remarks: Vec<String> = entry.concerns.iter().map(ToString::to_string).collect();
-    if entry.lesson.tags.is_users_word() {
+    if entry.lesson.class().is_users_word() {
         remarks.push("the user's own decision".into());
     }
     if entry.scope.reach != Reach::Project {

@@ -8,11 +8,12 @@ use std::{
 };
 
 use folklore_api::{ApiResult, TidyBacklog, short_id};
-use folklore_fixes::tags::{CORRECTION, DECISION, TEMPORARY, Tags};
+use folklore_fixes::tags::{TEMPORARY, Tags};
 use folklore_privacy::readers::PRIVATE_TAG;
 use folklore_protocol::{BankId, Lesson, LessonId, Standing, State};
 use folklore_recall::{Candidate, scope_anchors, triggers};
 use folklore_scope::{Scope, personal::is_personal};
+use folklore_store::lesson_class::Classified;
 use folklore_workspace::{Cause, Checkout, Lack, anchors, lack_notice, notes};
 
 use super::{
@@ -121,11 +122,14 @@ impl SurveyedLesson {
 
     /// Whether one lesson could stand for both, with the same readers and in the same role.
     pub fn may_merge(&self, other: &Self) -> bool {
+        let (class, others_class) = (self.lesson.class(), other.lesson.class());
         let is_alike = |tag: &&str| self.lesson.tags.has(tag) == other.lesson.tags.has(tag);
         self.bank == other.bank
             && self.scope == other.scope
             && self.lesson.tags.last_days().eq(other.lesson.tags.last_days())
-            && [CORRECTION, DECISION, TEMPORARY, PRIVATE_TAG].iter().all(is_alike)
+            && class.is_instruction() == others_class.is_instruction()
+            && class.is_decision() == others_class.is_decision()
+            && [TEMPORARY, PRIVATE_TAG].iter().all(is_alike)
     }
 
     /// Whether it must stay out of the repository.

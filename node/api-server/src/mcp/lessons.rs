@@ -4,14 +4,11 @@ use folklore_api::{
     ApiResult, ContextRequest, ContextResponse, OtherBanks, SupersedeRequest, TeachEvidence, TeachRequest, short_id,
 };
 use folklore_banks::local_bank;
-use folklore_fixes::{
-    ErrorSignature,
-    tags::{CORRECTION, FACT, TEMPORARY},
-};
+use folklore_fixes::{ErrorSignature, tags::TEMPORARY};
 use folklore_ingest::title;
 use folklore_protocol::{LessonKind, State as LessonState};
 use folklore_recall::{OptionNames, teach_guidance};
-use folklore_store::run::one_line;
+use folklore_store::{lesson_class::LessonMark, run::one_line};
 use folklore_workspace::{Dependencies, touched::pattern_from_root, with_warnings};
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer};
@@ -156,13 +153,16 @@ impl Tool for Teach {
     const IF_NOT_FOUND: &str = "Take episode from Folklore's request and supersedes from a recall result. If the bank is unknown, tell the user.";
 
     async fn call(self, target: &Target<impl McpBackend>) -> ApiResult<String> {
-        let flags =
-            [(self.temporary, TEMPORARY), (self.risky, "risky"), (self.rule && self.episode.is_none(), CORRECTION)];
+        let flags = [
+            (self.temporary, TEMPORARY),
+            (self.risky, "risky"),
+            (self.rule && self.episode.is_none(), LessonMark::Instruction.tag()),
+        ];
         let mut tags: Vec<_> = flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, tag)| tag.to_owned()).collect();
         if let (Some(project), None) = (&target.project, &self.episode) {
             tags.extend(project.source_tags());
             if !self.rule {
-                tags.push(FACT.into());
+                tags.push(LessonMark::Fact.tag().into());
             }
         }
         let task = if self.rule { one_line(&self.content) } else { String::new() };

@@ -54,7 +54,7 @@ impl Conversion<'_> {
     /// The versions of rules that this node has taught or withdrawn, also those whose text is gone.
     fn versions(&self) -> BTreeSet<LessonId> {
         let catalogue = self.ingest.catalogue();
-        let mut known = catalogue.tagged_ids(&[LessonMark::Rule.index_key()]);
+        let mut known = catalogue.tagged_ids(&[LessonMark::Rule.tag()]);
         known.extend(catalogue.rulebook(&self.bank, |it| Vec::from_iter(it.versions().map(|(id, _)| id))));
         let mut earlier = BTreeSet::new();
         for id in known.iter().rev() {

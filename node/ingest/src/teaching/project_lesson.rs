@@ -5,7 +5,7 @@
 
 use folklore_api::{ApiError, ApiResult, ClosestLesson, SupersedeResponse, TeachResponse};
 use folklore_banks::Shards;
-use folklore_fixes::tags::{CORRECTION, DECISION, FACT, TEMPORARY, Tags};
+use folklore_fixes::tags::{TEMPORARY, Tags};
 use folklore_privacy::{Supplied, is_automatic};
 use folklore_protocol::{BankId, Evidence, Lesson, LessonDraft, LessonId, LessonKind, Verdict};
 use folklore_recall::{Candidate, Selector, is_in_other_playbook, redacted, rests_on_right_answer, triggers};
@@ -207,8 +207,9 @@ impl Teacher {
             !known_phrases.iter().any(|known| triggers::has_words(&phrase, known))
         };
         let new_phrases: Vec<String> = triggers::phrases(&lesson.fields).filter(is_new).map(str::to_owned).collect();
-        let is_new_mark =
-            |tag: &String| [DECISION, TEMPORARY, TEAM_TAG].contains(&tag.as_str()) && !known.lesson.tags.has(tag);
+        let is_new_mark = |tag: &String| {
+            [LessonMark::Decision.tag(), TEMPORARY, TEAM_TAG].contains(&tag.as_str()) && !known.lesson.tags.has(tag)
+        };
         let is_for_further_agent =
             rests_on_right_answer(&lesson.evidence) && Fit::of(&lesson.fields.tags, &known.lesson.tags) == Fit::Other;
         let adds_something =
@@ -236,7 +237,7 @@ impl Teacher {
         let project = lesson.projects.first()?;
         // A user may well return to an earlier decision, so only facts and rules count.
         let is_rule = lesson.fields.class().is_rule();
-        let role = if is_rule { LessonMark::Rule.index_key() } else { FACT };
+        let role = if is_rule { LessonMark::Rule.tag() } else { LessonMark::Fact.tag() };
         Shards::of(ingest.store(), &lesson.bank).ids().iter().find_map(|shard| {
             let withdrawn = catalogue.withdrawn_tagged_ids(shard, &[project, role]).into_iter().rev();
             // No person has judged the text of a version that is lost or overruled.
@@ -318,7 +319,7 @@ impl Teacher {
         }
         let rivals = selector.eligibility.describe_rivals(&lesson.id()).into_iter();
         response.rivals = rivals.map(|rival| ClosestLesson { id: rival.id, content: rival.content }).collect();
-        if lesson.tags.has(CORRECTION) {
+        if lesson.class().is_instruction() {
             let mut opposites: Vec<_> = shown(selector.opposite_rules(lesson)).collect();
             opposites.retain(|rule| !response.closest.contains(rule));
             response.closest.splice(0..0, opposites);
@@ -342,7 +343,8 @@ fn repeats(ProjectLesson { fields, projects, .. }: &ProjectLesson, known: &Lesso
         return false;
     }
     // A mark that the known lesson lacks must not get lost.
-    if fields.tags.iter().any(|tag| ["risky", CORRECTION].contains(&tag.as_str()) && !known.tags.has(tag)) {
+    let is_newly_risky = fields.tags.has("risky") && !known.tags.has("risky");
+    if is_newly_risky || (fields.class().is_instruction() && !known.class().is_instruction()) {
         return false;
     }
     let title = if fields.title.is_empty() { known.title.clone() } else { fields.title.clone() };
@@ -354,10 +356,10 @@ fn complete(fields: &mut LessonDraft, is_by_model: bool, now_ms: u64) {
     if fields.title.trim().is_empty() {
         fields.title = title(&fields.content);
     }
-    let is_decision = fields.tags.is_users_word();
-    fields.tags.retain(|tag| tag != FACT);
+    let is_decision = fields.class().is_users_word();
+    fields.tags.retain(|tag| tag != LessonMark::Fact.tag());
     if !is_decision {
-        fields.tags.push(FACT.into());
+        LessonMark::Fact.mark(fields);
     }
     if is_by_model && !is_decision && !fields.class().is_routine() && sounds_temporary(&fields.content) {
         fields.tags.push(TEMPORARY.into());

@@ -5,7 +5,7 @@
 use folklore_api::{
     ApiError, ApiResult, SupersedeEffect, SupersedeResponse, SupersededLesson, TeachResponse, supersede,
 };
-use folklore_fixes::tags::{FACT, FOLDS_PREFIX, SUPERSEDES_PREFIX, Tags};
+use folklore_fixes::tags::{FOLDS_PREFIX, SUPERSEDES_PREFIX, Tags};
 use folklore_protocol::{BankId, Claim, History, Lesson, LessonDraft, LessonId, MAX_TAGS};
 use folklore_recall::{folds_tag, is_in_other_playbook, proposal_tag, triggers};
 use folklore_scope::{Scope, personal::PERSONAL_TAG};
@@ -319,7 +319,7 @@ impl Teacher {
                 }
                 let [own, other] = [Scope::of(new), Scope::of(&lesson)];
                 let is_covered = own.place == other.place && own.covers_places_of(&other);
-                let may_be_folded = is_covered && lesson.tags.has(FACT) && Advice::of(&lesson) != Advice::of(new);
+                let may_be_folded = is_covered && lesson.class().is_fact() && Advice::of(&lesson) != Advice::of(new);
                 if is_copy(&lesson, old) {
                     related.copies.push(lesson);
                 } else if may_be_folded && Wording::of(&lesson).repeats_corrected(&old_wording, &new_wording) {
@@ -340,7 +340,7 @@ impl Teacher {
 /// Whether `lesson` gives the advice of `original`, in the same role, and for no error of its own.
 fn is_copy(lesson: &LessonDraft, original: &LessonDraft) -> bool {
     Advice::of(lesson) == Advice::of(original)
-        && lesson.tags.is_users_word() == original.tags.is_users_word()
+        && lesson.class().is_users_word() == original.class().is_users_word()
         && Scope::of(original).covers(&Scope::of(lesson))
         && lesson.tags.errors().all(|error| original.tags.has(error))
 }

@@ -1,11 +1,14 @@
 //! Keeps track of which of two opposite rules a user has stated last.
 
 use folklore_api::{ApiResult, OtherBanks};
-use folklore_fixes::tags::{CORRECTION, Tags};
+use folklore_fixes::tags::Tags;
 use folklore_protocol::{BankId, Evidence, Lesson, LessonId};
 use folklore_recall::{Audience, Candidate};
 use folklore_scope::personal::is_personal;
-use folklore_store::sameness::Profile;
+use folklore_store::{
+    lesson_class::{Classified, LessonMark},
+    sameness::Profile,
+};
 
 use super::Teacher;
 
@@ -14,7 +17,7 @@ impl Teacher {
     pub fn enact(&self, bank: &BankId, audience: &Audience<'_>, rule: &str) -> ApiResult<()> {
         let catalogue = self.0.ingest.catalogue();
         let Some(project) = audience.projects.first() else { return Ok(()) };
-        let mut stated = catalogue.tagged_ids(&[project, CORRECTION]).into_iter().filter_map(|id| {
+        let mut stated = catalogue.tagged_ids(&[project, LessonMark::Instruction.tag()]).into_iter().filter_map(|id| {
             let lesson = catalogue.lesson(&id).ok()?.filter(|lesson| lesson.task == rule)?;
             // A rule from a prompt is in the local bank, whichever bank its conversation has.
             let only = if is_personal(&lesson) { None } else { Some(bank) };
@@ -27,7 +30,7 @@ impl Teacher {
     pub fn enact_taught(&self, bank: &BankId, id: &LessonId) -> ApiResult<()> {
         let lesson = self.0.ingest.catalogue().lesson(id)?;
         let is_given = || self.is_usable(id, bank) && !self.0.ingest.library().is_proposed(bank, id);
-        let Some(rule) = lesson.filter(|it| it.tags.has(CORRECTION) && is_given()) else { return Ok(()) };
+        let Some(rule) = lesson.filter(|it| it.class().is_instruction() && is_given()) else { return Ok(()) };
         let projects = rule.tags.projects().cloned().collect();
         self.restate(bank, &Audience { projects, ..Audience::new(Some(*bank), OtherBanks::None) }, &rule)
     }
@@ -40,7 +43,8 @@ impl Teacher {
         // Releases up to 0.1.0 withdrew a rule that was reversed.
         let was_withdrawn_for_reversal = || {
             let reverses = |other: &Candidate| Profile::of(rule).is_reversal(&Profile::of(&other.lesson));
-            !ingest.catalogue().teaches(bank, &rule.id()) && eligibility.in_project(CORRECTION).iter().any(reverses)
+            !ingest.catalogue().teaches(bank, &rule.id())
+                && eligibility.in_project(LessonMark::Instruction.tag()).iter().any(reverses)
         };
         if eligibility.folded_under(rule).is_some() || was_withdrawn_for_reversal() {
             ingest.report_again(

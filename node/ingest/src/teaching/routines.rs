@@ -1,7 +1,6 @@
 //! Keeps a routine code when a person writes or corrects it. The playbook's writer has checks of its own.
 
 use folklore_api::{self as api, ApiError, ApiResult};
-use folklore_fixes::tags::CORRECTION;
 use folklore_privacy::Redactions;
 use folklore_protocol::{Evidence, Lesson, LessonDraft};
 use folklore_recall::LessonAuthor;
@@ -54,7 +53,7 @@ impl PersonsRoutine {
             routine::stored_code(&fields.content).map_err(|error| ApiError::bad_request(error.to_string()))?;
         fields.title = self.name;
         fields.task = self.description;
-        fields.tags.retain(|tag| tag != CORRECTION);
+        fields.tags.retain(|tag| tag != LessonMark::Instruction.tag());
         if !fields.class().is_routine() {
             LessonMark::Routine.mark(fields);
         }

@@ -7,8 +7,7 @@ use std::collections::BTreeSet;
 
 use folklore_api::{ApiError, ApiResult, short_id};
 use folklore_fixes::tags::{
-    ALL_PROJECTS, CORRECTION, DECISION, FACT, FIX_PREFIX, FOLDS_PREFIX, NEEDS_PREFIX, PROJECT_PREFIX, PROPOSES_PREFIX,
-    RECOVERY, SUPERSEDES_PREFIX, Tags,
+    ALL_PROJECTS, FIX_PREFIX, FOLDS_PREFIX, NEEDS_PREFIX, PROJECT_PREFIX, PROPOSES_PREFIX, SUPERSEDES_PREFIX, Tags,
 };
 use folklore_privacy::{is_automatic, readers::PRIVATE_TAG};
 use folklore_protocol::{
@@ -245,9 +244,9 @@ impl Role {
 
     fn tag(self) -> &'static str {
         match self {
-            Self::Rule => CORRECTION,
-            Self::Fact => FACT,
-            Self::Decision => DECISION,
+            Self::Rule => LessonMark::Instruction.tag(),
+            Self::Fact => LessonMark::Fact.tag(),
+            Self::Decision => LessonMark::Decision.tag(),
         }
     }
 }
@@ -288,7 +287,7 @@ fn inherit_wording(fields: &mut LessonDraft, old: &[&Lesson]) -> ApiResult<()> {
     fields.domain = first.domain.clone();
     if is_same_advice {
         fields.task = first.task.clone();
-    } else if first.tags.has(CORRECTION) || begins_advice(&first.task, first) {
+    } else if first.class().is_instruction() || begins_advice(&first.task, first) {
         fields.task = shorten(&one_line(&fields.content), MAX_TASK_BYTES);
     }
     for lesson in old {
@@ -430,12 +429,12 @@ fn inherit_marks(fields: &mut LessonDraft, old: &[&Lesson]) {
 
 /// Comes for the phrases, errors and tasks that brought an old lesson.
 fn inherit_triggers(fields: &mut LessonDraft, stated: &Stated, old: &[&Lesson]) -> ApiResult<()> {
-    let is_rule = fields.tags.has(CORRECTION);
-    let recovery = old.iter().find(|old| old.tags.has(RECOVERY));
+    let is_rule = fields.class().is_instruction();
+    let recovery = old.iter().find(|old| old.class().is_fix());
     let found_by_search = old.iter().find(|old| Role::of(&old.tags).is_none());
     // A rule is given whatever the task.
     if !is_rule && let Some(source) = recovery.or(found_by_search) {
-        fields.tags.extend(recovery.map(|_| RECOVERY.to_owned()));
+        fields.tags.extend(recovery.map(|_| LessonMark::Fix.tag().to_owned()));
         inherit_subject(fields, source)?;
     }
 
@@ -476,7 +475,7 @@ fn inherit_subject(fields: &mut LessonDraft, old: &Lesson) -> ApiResult<()> {
         }
     }
     let is_unsaid = |text: &str| text.is_empty() || begins_advice(text, fields);
-    if !is_unsaid(&fields.task) || old.tags.has(CORRECTION) {
+    if !is_unsaid(&fields.task) || old.class().is_instruction() {
         return Ok(());
     }
     if is_subject(&old.task) {

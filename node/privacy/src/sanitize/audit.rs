@@ -1,6 +1,5 @@
 //! Finds the private values that a stored lesson still contains, for `doctor --secrets` and for holding the lesson.
 
-use folklore_fixes::tags::{CORRECTION, RECOVERY};
 use folklore_protocol::{Evidence, LessonDraft};
 use folklore_store::lesson_class::Classified;
 
@@ -30,7 +29,7 @@ pub fn private_values_of(lesson: &LessonDraft, is_automatic_or_note: bool) -> Ve
         return private_values_of(&routine::in_words(lesson), is_automatic_or_note);
     }
     // An import from an export keeps these tags, but not the evidence.
-    let is_by_rules = lesson.tags.iter().any(|tag| tag == RECOVERY || tag == CORRECTION);
+    let is_by_rules = lesson.class().is_fix() || lesson.class().is_instruction();
     if !is_automatic_or_note && !is_by_rules {
         return Vec::new();
     }

@@ -97,9 +97,9 @@ impl Selector<'_> {
     fn possible_rules(&self) -> Vec<Candidate> {
         let eligibility = &self.eligibility;
         let mut lookups: Vec<Vec<&str>> =
-            eligibility.projects.iter().map(|tag| vec![tag.as_str(), LessonMark::Rule.index_key()]).collect();
+            eligibility.projects.iter().map(|tag| vec![tag.as_str(), LessonMark::Rule.tag()]).collect();
         if lookups.is_empty() {
-            lookups.push(vec![LessonMark::Rule.index_key()]);
+            lookups.push(vec![LessonMark::Rule.tag()]);
         }
         let mut rules = Vec::new();
         for tags in lookups {

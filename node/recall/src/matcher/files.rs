@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use folklore_fixes::tags::Tags;
+use folklore_store::lesson_class::Classified;
 
 use crate::{Candidate, Selection, Selector, compact};
 
@@ -23,12 +23,12 @@ impl Selector<'_> {
             hits.iter().take(MAX_EXAMINED).filter(|(id, _)| !eligibility.audience.seen.contains_key(&id.to_string()));
         let trusted = unseen.filter_map(|(id, _)| eligibility.load(id));
         // A public bank cannot set rules for every project, and a wide pattern would amount to that.
-        let trusted = trusted.filter(|it| !eligibility.public.contains(&it.bank) || !it.lesson.tags.is_users_word());
+        let trusted = trusted.filter(|it| !eligibility.public.contains(&it.bank) || !it.lesson.class().is_users_word());
         // A user's rule holds for its files even if most changes do not touch it.
-        let matters = |it: &Candidate| it.lesson.tags.is_users_word() || !self.library.is_mostly_irrelevant(it);
+        let matters = |it: &Candidate| it.lesson.class().is_users_word() || !self.library.is_mostly_irrelevant(it);
         let mut candidates: Vec<Candidate> =
             trusted.filter(|it| eligibility.applies(&it.lesson) && matters(it)).take(MAX_RANKED).collect();
-        candidates.sort_by_cached_key(|it| Reverse((it.lesson.tags.is_users_word(), self.library.relevance(it))));
+        candidates.sort_by_cached_key(|it| Reverse((it.lesson.class().is_users_word(), self.library.relevance(it))));
         let mut used = 0;
         for candidate in candidates {
             let size = compact::size(candidate.lesson.fields());

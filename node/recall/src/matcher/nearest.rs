@@ -3,10 +3,11 @@
 //! The store's [`nearest::shortlist`] decides which are near enough. The re-ranker plays no part, so sites that have
 //! equal records and know the agent's template select the same lessons.
 
-use folklore_fixes::tags::{RECOVERY, Tags};
+use folklore_fixes::tags::Tags;
 use folklore_protocol::LessonKind;
 use folklore_store::{
     catalogue::{Query, QueryOptions},
+    lesson_class::Classified,
     nearest,
     sameness::identity,
     search::recall::{Scored, TASK_KINDS},
@@ -169,7 +170,7 @@ impl Selector<'_> {
     }
 
     fn is_ranked(&self, Candidate { lesson, bank, .. }: &Candidate) -> bool {
-        lesson.kind != LessonKind::Procedure && !lesson.tags.has(RECOVERY) && !self.eligibility.public.contains(bank)
+        lesson.kind != LessonKind::Procedure && !lesson.class().is_fix() && !self.eligibility.public.contains(bank)
     }
 }
 

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use folklore_fixes::tags::Tags;
 use folklore_protocol::LessonId;
 use folklore_scope::PACKAGE_TAG;
-use folklore_store::sameness::identity;
+use folklore_store::{lesson_class::Classified, sameness::identity};
 
 use crate::{Candidate, Seen, Selector, folding::Wordings};
 
@@ -105,7 +105,7 @@ impl Selector<'_> {
             TextOrigin::Prompt | TextOrigin::Command => {
                 hits.retain(|(candidate, _)| !self.eligibility.waits_for_error(candidate))
             }
-            TextOrigin::Edit => hits.retain(|(candidate, _)| candidate.lesson.tags.is_users_word()),
+            TextOrigin::Edit => hits.retain(|(candidate, _)| candidate.lesson.class().is_users_word()),
             TextOrigin::NewCode => hits.retain(|(candidate, _)| candidate.lesson.tags.has(PACKAGE_TAG)),
             TextOrigin::Failure | TextOrigin::Output => {}
         }

@@ -87,8 +87,7 @@ impl Selector<'_> {
         if !eligibility.audience.gets_playbook {
             return Vec::new();
         }
-        let mut lessons =
-            self.in_projects(&[LessonMark::PlaybookPart.index_key(), LessonMark::Rule.index_key()], MAX_LESSONS);
+        let mut lessons = self.in_projects(&[LessonMark::PlaybookPart.tag(), LessonMark::Rule.tag()], MAX_LESSONS);
         let work = &eligibility.audience.work;
         lessons.retain(|it| !it.lesson.tags.has(PLACED_TAG) && may_be_same(work, &it.lesson.tags));
         // A run that does not describe its agent is taken for its project's only one.

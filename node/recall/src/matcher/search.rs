@@ -3,14 +3,12 @@
 use std::cmp::Reverse;
 
 use folklore_banks::Shards;
-use folklore_fixes::{
-    Analysis, ToolError,
-    tags::{ERROR_PREFIX, RECOVERY},
-};
+use folklore_fixes::{Analysis, ToolError, tags::ERROR_PREFIX};
 use folklore_protocol::BankId;
 use folklore_scope::package_of;
 use folklore_store::{
     catalogue::{Hit, Listed, Query, QueryOptions, RemoteHits},
+    lesson_class::LessonMark,
     search::recall::Scored,
 };
 
@@ -111,8 +109,10 @@ impl Selector<'_> {
     /// Those in a query-only bank's cache, best supported first. No holder is asked, because it would need the tool's
     /// name or a result that may be no error at all.
     fn cached_for_tool_error(&self, bank: &BankId, error: &ToolError) -> Vec<Candidate> {
-        let mut lessons =
-            self.library.catalogue.cached_with_tag(bank, |tag| tag == RECOVERY || tag.starts_with(ERROR_PREFIX));
+        let mut lessons = self
+            .library
+            .catalogue
+            .cached_with_tag(bank, |tag| tag == LessonMark::Fix.tag() || tag.starts_with(ERROR_PREFIX));
         lessons.retain(|lesson| error.may_be_answered_by(&lesson.applies_when, &lesson.tags));
         let mut found: Vec<Candidate> = lessons.iter().filter_map(|it| self.eligibility.load(&it.id())).collect();
         found.sort_by_key(|it| (Reverse(support(&it.standing)), it.lesson.id()));

@@ -3,12 +3,9 @@
 //! Some lesson is the nearest to any text, and the more lessons a bank has on a subject, the nearer it is. A lesson
 //! must therefore pass the relevance gate, and also lead the median of the bank's best scores for the same text.
 
-use folklore_fixes::{
-    Analysis,
-    tags::{DECISION, Tags},
-};
+use folklore_fixes::{Analysis, tags::Tags};
 use folklore_protocol::BankId;
-use folklore_store::{sameness::identity, search::recall::Scored};
+use folklore_store::{lesson_class::Classified, sameness::identity, search::recall::Scored};
 
 use super::activity::Activity;
 use crate::{Candidate, Selection, Selector, compact, triggers};
@@ -88,7 +85,7 @@ impl Selector<'_> {
             && self.eligibility.applies(lesson)
             && self.eligibility.is_for_agent(lesson)
             && self.may_follow_call(candidate)
-            && (lesson.tags.has(DECISION) || !self.library.is_mostly_irrelevant(candidate))
+            && (lesson.class().is_decision() || !self.library.is_mostly_irrelevant(candidate))
     }
 }
 

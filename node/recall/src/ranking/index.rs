@@ -7,8 +7,8 @@ use std::{
 };
 
 use folklore_api::ApiResult;
-use folklore_fixes::tags::{CORRECTION, Tags};
 use folklore_protocol::{BankId, Basis, LessonId, State};
+use folklore_store::lesson_class::{Classified, LessonMark};
 
 use super::order::{Order, RankEntry, Section, Tier};
 use crate::{
@@ -121,7 +121,7 @@ impl Ranking {
 
     fn follow_lessons(&mut self, library: &Library) -> ApiResult<()> {
         let (new, seen) = library.catalogue.tagged_ids_from(&self.tag, self.lessons_seen);
-        let (rules, _) = library.catalogue.tagged_ids_from(CORRECTION, self.lessons_seen);
+        let (rules, _) = library.catalogue.tagged_ids_from(LessonMark::Instruction.tag(), self.lessons_seen);
         let rules: HashSet<LessonId> = rules.into_iter().collect();
         let reports = library.reports(&self.bank)?;
         for id in new {
@@ -161,7 +161,7 @@ impl Ranking {
         let tier = Tier {
             section,
             score: Reverse(briefing_score(&lesson, support(&assessment.standing), reports)),
-            is_by_model: Reverse(lesson.tags.is_by_model()),
+            is_by_model: Reverse(lesson.class().is_by_model()),
         };
         Ok(teaching.map(|record| RankEntry { tier, author: record.author(), seq: record.seq(), reports }))
     }

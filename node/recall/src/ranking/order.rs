@@ -6,9 +6,10 @@ use std::{
 };
 
 use folklore_api::ReportCounts;
-use folklore_fixes::tags::{CORRECTION, DECISION, FACT, Tags};
+use folklore_fixes::tags::Tags;
 use folklore_protocol::{AuthorId, Lesson, LessonId, LessonKind};
 use folklore_scope::{PATHS_TAG, PLACED_TAG};
+use folklore_store::lesson_class::Classified;
 use folklore_workspace::notes::STANDING;
 
 use crate::relevance::is_mostly_irrelevant;
@@ -26,17 +27,18 @@ impl Section {
     /// `None` for a lesson that waits for its error, phrase, path, place or task.
     pub fn of(lesson: &Lesson, reports: ReportCounts) -> Option<Self> {
         let tags = &lesson.tags;
-        if tags.has(DECISION) || tags.has(PLACED_TAG) {
+        let class = lesson.class();
+        if class.is_decision() || tags.has(PLACED_TAG) {
             None
         } else if tags.has(PATHS_TAG) {
             // It must leave the briefing long before the reports from unrelated tasks could keep it from its files.
             (reports.helped > reports.irrelevant).then_some(Self::Facts)
-        } else if tags.has(CORRECTION) {
+        } else if class.is_instruction() {
             // A user's rule holds even if most tasks do not touch it.
             Some(Self::Rules)
         } else if is_mostly_irrelevant(reports) {
             None
-        } else if reports.helped > 0 || tags.has(FACT) || lesson.kind == LessonKind::Pitfall {
+        } else if reports.helped > 0 || class.is_fact() || lesson.kind == LessonKind::Pitfall {
             Some(Self::Facts)
         } else {
             tags.has(STANDING).then_some(Self::Notes)

@@ -109,7 +109,7 @@ impl Review {
         let catalogue = &self.banks.catalogue;
         let tags = &exception.lesson.tags;
         let written = |it: &Candidate| written_ms(&catalogue.claims(&it.bank, &it.lesson.id()).ok()?);
-        let lookup = Vec::from_iter(tags.projects().take(1).map(String::as_str).chain([LessonMark::Rule.index_key()]));
+        let lookup = Vec::from_iter(tags.projects().take(1).map(String::as_str).chain([LessonMark::Rule.tag()]));
         let ids = catalogue.tagged_ids(&lookup);
         let mut rules = Vec::new();
         for bank in self.banks.all().iter().filter(|bank| tags.has(&bank_tag(&bank.id))) {

@@ -3,8 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use folklore_fixes::tags::{CORRECTION, Tags};
+use folklore_fixes::tags::Tags;
 use folklore_protocol::{Lesson, LessonId};
+use folklore_store::lesson_class::Classified;
 
 use super::contenders::Contenders;
 use crate::{
@@ -74,7 +75,7 @@ impl Outline {
         Self {
             id: lesson.id(),
             projects: lesson.tags.projects().cloned().collect(),
-            is_correction: lesson.tags.has(CORRECTION),
+            is_correction: lesson.class().is_instruction(),
             phrases: triggers::phrases(lesson).map(comparable).collect(),
             text: comparable(&format!("{} {}", lesson.applies_when, lesson.content)),
         }

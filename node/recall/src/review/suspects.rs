@@ -3,9 +3,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use folklore_fixes::tags::{CORRECTION, FOLDS_PREFIX, SUPERSEDES_PREFIX, TRIGGERS, Tags};
+use folklore_fixes::tags::{FOLDS_PREFIX, SUPERSEDES_PREFIX, TRIGGERS, Tags};
 use folklore_protocol::{Lesson, LessonId};
-use folklore_store::{sameness::Profile, storage::bank::Store};
+use folklore_store::{
+    lesson_class::{Classified, LessonMark},
+    sameness::Profile,
+    storage::bank::Store,
+};
 
 use super::{
     contenders::{Contenders, MAX_COMPARED},
@@ -83,7 +87,7 @@ impl Suspects {
             changed.extend(replaced.filter_map(|prefix| catalogue.find(prefix).ok()));
         }
         // A lesson's text can arrive long after its record.
-        let (rules, seen) = catalogue.tagged_ids_from(CORRECTION, self.lessons_seen);
+        let (rules, seen) = catalogue.tagged_ids_from(LessonMark::Instruction.tag(), self.lessons_seen);
         let (with_phrases, _) = catalogue.tagged_ids_from(TRIGGERS, self.lessons_seen);
         for ids in [rules, with_phrases] {
             changed.extend(ids.into_iter().rev().take(MAX_EXAMINED));
@@ -98,7 +102,7 @@ impl Suspects {
         let (Some(position), Ok(Some(lesson))) = (catalogue.position(&id), catalogue.lesson(&id)) else {
             return Vec::new();
         };
-        if !lesson.tags.has(CORRECTION) && !lesson.tags.has(TRIGGERS) {
+        if !lesson.class().is_instruction() && !lesson.tags.has(TRIGGERS) {
             return Vec::new();
         }
         self.examined.insert(id);
@@ -138,7 +142,7 @@ impl Suspects {
 fn topics(lesson: &Lesson) -> Vec<Topic> {
     let topic = |phrase| Topic { project: lesson.tags.projects().next().cloned(), phrase };
     let mut topics: Vec<Topic> = triggers::phrases(lesson).map(|it| topic(Some(triggers::comparable(it)))).collect();
-    if lesson.tags.has(CORRECTION) {
+    if lesson.class().is_instruction() {
         topics.push(topic(None));
     }
     topics

@@ -3,12 +3,12 @@
 use folklore_fixes::{
     dependencies,
     lesson_text::{FixCondition, RULE_CONDITION},
-    tags::{CORRECTION, EPISODE, NEEDS_PREFIX, RECOVERY, TEMPORARY},
+    tags::{NEEDS_PREFIX, TEMPORARY},
 };
 use folklore_ingest::{add_expiry, links, sounds_temporary, title};
 use folklore_protocol::{LessonDraft, LessonKind, MAX_TAG_BYTES};
 use folklore_recall::ran;
-use folklore_store::run::one_line;
+use folklore_store::{lesson_class::LessonMark, run::one_line};
 
 use super::{Episode, record::EpisodeError};
 
@@ -18,7 +18,7 @@ const MAX_NEEDS: usize = 3;
 
 /// `tags` are the author's own, such as `temporary`.
 pub(super) fn draft(episode: &Episode, content: &str, mut tags: Vec<String>, now_ms: u64) -> LessonDraft {
-    tags.push(EPISODE.into());
+    tags.push(LessonMark::Episode.tag().into());
     tags.extend(episode.projects.iter().take(2).cloned());
     if episode.error.is_some() && ran::is_behind(content, &episode.steps) {
         tags.extend(ran::tags());
@@ -29,11 +29,11 @@ pub(super) fn draft(episode: &Episode, content: &str, mut tags: Vec<String>, now
     let is_temporary = add_expiry(&mut tags, now_ms);
     let (kind, applies_when, task) = match &episode.error {
         None => {
-            tags.push(CORRECTION.into());
+            tags.push(LessonMark::Instruction.tag().into());
             (LessonKind::Strategy, RULE_CONDITION.to_owned(), one_line(content))
         }
         Some(error) => {
-            tags.extend([RECOVERY.into(), error.exact.tag.clone()]);
+            tags.extend([LessonMark::Fix.tag().into(), error.exact.tag.clone()]);
             if is_temporary {
                 tags.extend(error.passing_tag.clone());
             }

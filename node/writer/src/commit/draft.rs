@@ -2,10 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use folklore_fixes::{
-    Analysis,
-    tags::{DECISION, TEMPORARY},
-};
+use folklore_fixes::{Analysis, tags::TEMPORARY};
 use folklore_ingest::{Ingest, ProjectLesson, title};
 use folklore_model_jobs::Transcript;
 use folklore_privacy::{Caller, RunPolicy, Supplied, readers::PRIVATE_TAG};
@@ -69,7 +66,7 @@ impl Committer {
             NoteKind::Strategy | NoteKind::Pitfall => false,
         };
         for (tag, applies) in [
-            (DECISION, is_about_one_subject),
+            (LessonMark::Decision.tag(), is_about_one_subject),
             (ONE_SUBJECT_TAG, is_about_one_subject && (is_corrected || is_guess)),
             (GUESS_TAG, is_guess),
             (PAST_CASES_TAG, is_about_one_subject && is_from_past_cases),

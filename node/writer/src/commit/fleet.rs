@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use folklore_api::ApiResult;
-use folklore_fixes::tags::{DECISION, TEMPORARY, Tags};
+use folklore_fixes::tags::{TEMPORARY, Tags};
 use folklore_ingest::ProjectLesson;
 use folklore_model_jobs::tool_of;
 use folklore_protocol::{Lesson, LessonId, LessonKind, MAX_TAGS};
@@ -14,7 +14,7 @@ use folklore_recall::{
 };
 use folklore_scope::{Place, USUAL_HOST_TAG, is_calls_tag};
 use folklore_scripts::routine;
-use folklore_store::nearest::Fit;
+use folklore_store::{lesson_class::Classified, nearest::Fit};
 
 use super::Committer;
 use crate::{
@@ -116,7 +116,7 @@ impl Committer {
             when: triggers::phrases(&lesson).map(str::to_owned).collect(),
             title: lesson.title.clone(),
             replaces: vec![*id],
-            always: !lesson.tags.has(DECISION),
+            always: !lesson.class().is_decision(),
             temporary: lesson.tags.has(TEMPORARY),
             risky: lesson.tags.has("risky"),
             safety: lesson.tags.has(SAFETY_TAG),

@@ -54,7 +54,7 @@ impl Evidence {
 
     fn has_playbook(&self, source: &CaseSource) -> bool {
         let tags = Vec::from_iter(
-            source.projects.first().map(String::as_str).into_iter().chain([LessonMark::PlaybookPart.index_key()]),
+            source.projects.first().map(String::as_str).into_iter().chain([LessonMark::PlaybookPart.tag()]),
         );
         let ids = self.ingest.catalogue().tagged_ids(&tags);
         let mut parts = ids.iter().rev().filter_map(|id| self.ingest.library().current(&source.bank, id));

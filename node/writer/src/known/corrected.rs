@@ -19,7 +19,7 @@ impl KnownLessons {
         let source = &input.source;
         let catalogue = self.ingest.catalogue();
         let tags = Vec::from_iter(
-            source.projects.first().map(String::as_str).into_iter().chain([LessonMark::PlaybookPart.index_key()]),
+            source.projects.first().map(String::as_str).into_iter().chain([LessonMark::PlaybookPart.tag()]),
         );
         let mut ids = BTreeSet::from_iter(catalogue.tagged_ids(&tags));
         let places = self.places(input);

@@ -21,9 +21,8 @@ impl KnownLessons {
     }
 
     fn has_routines(&self, source: &CaseSource) -> bool {
-        let tags = Vec::from_iter(
-            source.projects.first().map(String::as_str).into_iter().chain([LessonMark::Routine.index_key()]),
-        );
+        let tags =
+            Vec::from_iter(source.projects.first().map(String::as_str).into_iter().chain([LessonMark::Routine.tag()]));
         self.rules(&source.bank, &tags).iter().any(|it| may_be_same(&source.work, &it.lesson.tags))
     }
 

@@ -39,7 +39,7 @@ impl KnownLessons {
     /// The current rules with these tags that are not held as dangerous. Stopped ones are included, and proposals
     /// stand in for their approved versions.
     pub fn rules(&self, bank: &BankId, tags: &[&str]) -> Vec<Candidate> {
-        let ids = self.ingest.catalogue().tagged_ids(&[tags, &[LessonMark::Rule.index_key()]].concat());
+        let ids = self.ingest.catalogue().tagged_ids(&[tags, &[LessonMark::Rule.tag()]].concat());
         if ids.is_empty() {
             return Vec::new();
         }
@@ -192,9 +192,8 @@ impl KnownLessons {
     /// Whether a text differs only in its counts from a rule that a person has removed.
     pub fn repeats_removed(&self, source: &CaseSource, text: &str) -> bool {
         let catalogue = self.ingest.catalogue();
-        let tags = Vec::from_iter(
-            source.projects.first().map(String::as_str).into_iter().chain([LessonMark::Rule.index_key()]),
-        );
+        let tags =
+            Vec::from_iter(source.projects.first().map(String::as_str).into_iter().chain([LessonMark::Rule.tag()]));
         Shards::of(self.ingest.store(), &source.bank).ids().iter().any(|shard| {
             let gone = catalogue.withdrawn_tagged_ids(shard, &tags).into_iter().rev().take(MAX_VERSIONS);
             let was_removed =
@@ -209,7 +208,7 @@ impl KnownLessons {
     pub fn former_versions(&self, bank: &BankId, project: Option<&String>) -> BTreeMap<LessonId, LessonId> {
         let catalogue = self.ingest.catalogue();
         let me = self.ingest.author();
-        let tags = Vec::from_iter(project.map(String::as_str).into_iter().chain([LessonMark::Rule.index_key()]));
+        let tags = Vec::from_iter(project.map(String::as_str).into_iter().chain([LessonMark::Rule.tag()]));
         let mut former = BTreeMap::new();
         for shard in Shards::of(self.ingest.store(), bank).ids() {
             let is_own = |id: &LessonId| {

@@ -242,7 +242,7 @@ impl Lessons {
     pub(super) fn tagged_with_project(&self, name: &str) -> Vec<LessonId> {
         let catalogue = &self.banks.catalogue;
         if name.is_empty() {
-            return catalogue.tagged_ids(&[LessonMark::Rule.index_key()]);
+            return catalogue.tagged_ids(&[LessonMark::Rule.tag()]);
         }
         let tags = self.mailboxes.history().synonyms(&project::tag(name));
         let mut ids = Vec::from_iter(BTreeSet::from_iter(tags.iter().flat_map(|tag| catalogue.tagged_ids(&[tag]))));

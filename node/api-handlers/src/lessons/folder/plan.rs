@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_api::{self as api, ApiError, ApiResult, ErrorCode, FileAction, RemovalEffect, RuleFile, RuleText, Span};
-use folklore_fixes::tags::FACT;
 use folklore_formats::dropped_characters;
 use folklore_ingest::{Replaced, Stated, SuccessorLesson, rewording};
 use folklore_privacy::Redactions;
@@ -210,7 +209,7 @@ impl<'a> Planner<'a> {
         if file.agent.as_ref().is_some_and(|tag| !is_work_tag(tag)) {
             return Err(ApiError::bad_request("the tag of its folder's agent is damaged: restore agent.toml"));
         }
-        let mut tags = vec![FACT.to_owned()];
+        let mut tags = vec![LessonMark::Fact.tag().to_owned()];
         tags.extend(file.agent.clone());
         if !project.is_empty() {
             tags.push(project::tag(project));

@@ -1,7 +1,6 @@
 //! Decides which lessons one conversation is enough to replace.
 
 use folklore_api::ApiResult;
-use folklore_fixes::tags::{CORRECTION, Tags};
 use folklore_privacy::is_automatic;
 use folklore_protocol::{BankId, LessonId, results::Finding};
 use folklore_recall::{Candidate, Recipients, reliance::FROM_VERDICT};
@@ -49,10 +48,10 @@ fn replaceable(known: &KnownLessons, input: &JobInput, candidate: &Candidate) ->
     // A correction outranks what a model wrote, but not a person's lesson or standing rule.
     // Further attempts likewise outrank what it wrote from the first ones.
     let knows_more = input.grade.correction.is_some() || input.job.attempts_lessons.contains(&lesson.id());
-    if knows_more && !is_by_person && !lesson.tags.has(CORRECTION) {
+    if knows_more && !is_by_person && !lesson.class().is_instruction() {
         return Replaceable::Yes;
     }
-    let is_users = lesson.tags.is_users_word() || is_by_person;
+    let is_users = lesson.class().is_users_word() || is_by_person;
     // A control conversation was given no lesson, so it cannot show that one is wrong.
     match (is_users || source.is_control, source.is_unattended) {
         (false, _) => Replaceable::Yes,
