@@ -185,6 +185,22 @@ def test_neither_an_export_nor_an_import_releases_a_public_routine(
     assert HELD in outcome(follower.yard.site, copy)
 
 
+def test_the_public_copy_of_a_routine_of_0_1_8_outlasts_an_edit_that_is_edited_back(
+    publisher: Organisation, tmp_path: Path
+) -> None:
+    fields = fields_of(COUNT_CODE, place=at_host("shop.example"))
+    file = tmp_path / "lessons.jsonl"
+    file.write_text(json.dumps(fields | {"tags": [*fields["tags"], "expires:0:needs-scripts"]}))
+    publisher.daemon.cli("import", str(file), "--bank", "fleet", "--yes")
+    assert publisher.share("--host", "shop.example") == [("add", COUNT_CODE)]
+
+    for code in [COUNT_CODE.replace("counted", "found"), COUNT_CODE]:
+        [current] = publisher.own().values()
+        publisher.daemon.cli("teach", "--supersedes", current["id"], code)
+    assert "expires:0:needs-scripts" not in publisher.own()[COUNT_CODE]["tags"]
+    assert publisher.share("--host", "shop.example") == []
+
+
 def test_each_version_of_a_public_routine_waits_for_a_person_here(
     publisher: Organisation, follower: Organisation
 ) -> None:

@@ -168,6 +168,7 @@ impl Community {
         let copy = public_copy(&original, request.project.as_deref())?;
         let bank = self.destination(request.bank.as_deref(), bank, &copy)?;
         self.ingest.check_may_write(&bank.id)?;
+        let copy = self.ingest.as_already_stored(&bank.id, copy);
         let (lesson, shared) = (to_view(&copy), request.confirm.is_some());
         if request.confirm.as_ref().is_some_and(|confirmed| *confirmed != lesson.id) {
             return Err(ApiError::new(

@@ -53,7 +53,7 @@ pub fn share(community: &Community, request: &api::SharePlaybookRequest) -> ApiR
     ingest.check_may_write(&bank.id)?;
     let _changing = mailboxes.changing.lock();
     let places = ChosenPlaces::of(ingest, request)?;
-    let plan = Plan::of(community, &places, &Published::read(community, &bank.id, &places)?)?;
+    let plan = Plan::of(community, &bank.id, &places, &Published::read(community, &bank.id, &places)?)?;
     if plan.changes.is_empty() && plan.unchanged == 0 {
         return Err(nothing_to_share(&plan.left_out));
     }
@@ -107,11 +107,11 @@ fn contribution_text(community: &Community, bank: &BankId, places: &ChosenPlaces
 }
 
 impl Plan {
-    fn of(community: &Community, places: &ChosenPlaces, published: &Published) -> ApiResult<Self> {
+    fn of(community: &Community, public: &BankId, places: &ChosenPlaces, published: &Published) -> ApiResult<Self> {
         let mut plan = Self::default();
         let mut parts = BTreeMap::new();
         for bank in community.banks.all().iter().filter(|bank| !bank.is_public()) {
-            for part in plan.parts_in(community, bank, places, published)? {
+            for part in plan.parts_in(community, bank, public, places, published)? {
                 parts.insert(part.copy.id(), part);
             }
         }
@@ -139,6 +139,7 @@ impl Plan {
         &mut self,
         community: &Community,
         bank: &BankInfo,
+        public: &BankId,
         places: &ChosenPlaces,
         published: &Published,
     ) -> ApiResult<Vec<Part>> {
@@ -155,6 +156,7 @@ impl Plan {
             let copy = check_source(&lesson, &readers)
                 .and_then(|()| places.check(&Place::of(&lesson.tags)))
                 .and_then(|()| public_copy::of_part(&lesson))
+                .map(|copy| ingest.as_already_stored(public, copy))
                 .and_then(|copy| check_in_use(&eligibility, &lesson, bank.id).map(|()| copy))
                 .and_then(|copy| published.check(&copy.id()).map(|()| copy));
             match copy {
