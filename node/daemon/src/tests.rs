@@ -1,10 +1,16 @@
 //! Interrupts decisions about rules between their commits, and opens the node again. No migration runs.
 
-use std::{collections::BTreeSet, net::Ipv4Addr, panic::resume_unwind, path::Path};
+use std::{
+    collections::BTreeSet,
+    net::Ipv4Addr,
+    panic::{AssertUnwindSafe, catch_unwind, resume_unwind},
+    path::Path,
+};
 
 use folklore_config::{Home, UpOptions};
 use folklore_ingest::{Replaced, Stated, Teacher, rewording};
-use folklore_protocol::{BankId, Evidence, LessonId, rulebook::VersionEnd};
+use folklore_protocol::{BankId, Claim, Evidence, LessonId, rulebook::VersionEnd};
+use folklore_recall::UNDONE;
 use folklore_store::lesson_class::LessonMark;
 use tokio::task::{JoinError, spawn_blocking};
 
@@ -101,4 +107,24 @@ async fn a_decision_that_crashes_before_it_is_signed_becomes_exactly_one_revisio
     for _ in 0..2 {
         with_node(dir.path(), check).await.unwrap();
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_version_that_was_undone_before_its_revision_was_signed_replaces_nothing() {
+    let dir = tempfile::tempdir().unwrap();
+    let fail_and_undo = |teacher: &Teacher, bank| {
+        let old = write(teacher, bank, DIESEL, &[], || {});
+        catch_unwind(AssertUnwindSafe(|| write(teacher, bank, FUEL, &[old], crash))).unwrap_err();
+        let rules = teacher.ingest().catalogue().tagged_ids(&[LessonMark::Rule.tag()]);
+        let new = rules.into_iter().find(|id| *id != old).unwrap();
+        teacher.ingest().claim(&bank, vec![Claim::Withdrawn { lesson_id: new, reason: UNDONE.into() }]).unwrap();
+        old
+    };
+    let old = with_node(dir.path(), fail_and_undo).await.unwrap();
+
+    let check = move |teacher: &Teacher, bank| {
+        assert_eq!(teacher.ingest().catalogue().current_versions(&bank, &old), [old]);
+        assert_eq!(revisions(teacher, bank), 1);
+    };
+    with_node(dir.path(), check).await.unwrap();
 }

@@ -89,14 +89,19 @@ impl Revisions<'_> {
     ) -> ApiResult<()> {
         let Some(open) = &self.ingest.open_revision else { return Ok(()) };
         let entries = RevisionJournal::read(&self.ingest.store);
+        let is_parent = |id: &LessonId| {
+            entries.iter().any(|(_, entry)| matches!(entry, Entry::Version { parents, .. } if parents.contains(id)))
+        };
         for (_, entry) in &entries {
             match entry {
                 Entry::Version { shard, .. } | Entry::Changes { shard, .. }
                     if self.ingest.check_may_write(shard).is_err() => {}
+                // An entry outlasts a signing that the disk has refused, and a person may then undo its version.
+                Entry::Version { shard, version, .. } if !is_parent(version) && self.has_withdrawn(shard, version) => {}
                 Entry::Version { shard, version, parents } => finish_version(shard, *version, parents)?,
                 Entry::Changes { shard, revision } => {
                     let mut revision = revision.clone();
-                    // An entry outlasts a signing that the disk has refused, and the daemon then goes on.
+                    // Likewise, a person may have taught a withdrawn version again.
                     revision.changes.retain(|change| !self.has_taught_again(shard, &change.version()));
                     self.revise(shard, revision, Vec::new())?;
                 }
@@ -104,6 +109,13 @@ impl Revisions<'_> {
         }
         open.lock().entries.extend(entries);
         Ok(())
+    }
+
+    /// Whether this node has withdrawn a lesson, and has not taught it since.
+    fn has_withdrawn(&self, shard: &BankId, id: &LessonId) -> bool {
+        let records = self.ingest.catalogue.claims(shard, id).unwrap_or_default();
+        let own = records.iter().filter(|it| it.author() == self.ingest.author()).map(|it| it.claim());
+        own.rev().take_while(|claim| claim.body().is_none()).any(|claim| matches!(claim, Claim::Withdrawn { .. }))
     }
 
     /// Whether this node has taught a lesson since it last withdrew it.

@@ -1,7 +1,7 @@
 //! Brings what an earlier release has left in a home into today's shape.
 //!
 //! Each migration finds its work by looking at the files or the records, and can be repeated after a crash. It therefore needs no
-//! version number, and also applies to a restored backup. One that must read a whole bank notes in the store that it is done.
+//! version number, and also applies to a restored backup.
 
 mod json_settings;
 mod open_runs;

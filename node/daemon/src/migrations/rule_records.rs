@@ -1,5 +1,8 @@
 //! Converts this node's claims about rules into revisions. Release 0.1.7 wrote only the claims, and so did
-//! 0.1.8 if it died before their revision. It runs once, for the banks that a home has at its first start after that.
+//! 0.1.8 if it died before their revision.
+//!
+//! It runs at every start. Such claims may come back from a peer after a restore, and an import, a move to a new team
+//! and a removal by `tidy` also write only claims.
 //!
 //! Each site converts what it has signed itself, because no other site can speak for it. A version keeps its id, so it
 //! keeps its results, and sites that convert apart build one graph. Until its author has converted it, a version counts
@@ -13,34 +16,26 @@ use folklore_fixes::tags::Tags;
 use folklore_ingest::Ingest;
 use folklore_privacy::is_automatic;
 use folklore_protocol::{
-    BankId, Claim, History, LessonId, Record, canonical,
+    BankId, Claim, History, LessonId, Record,
     rulebook::{Change, Loss, Maker, Revision},
 };
 use folklore_recall::{WENT_BACK, evidence_in, is_removal, reason_for, restored_from};
-use folklore_store::{lesson_class::LessonMark, storage::bank::MAX_SETTING_BYTES};
+use folklore_store::lesson_class::LessonMark;
 
 /// The reason with which release 0.1.7 ended a rule that it had learned again after a person's decision.
 const OVERRULED: &str = "A person overruled one of its runs. The rule is learned again from the other runs.";
 /// Keeps a commit small.
 const MAX_CHANGES: usize = 256;
-/// The setting with the banks that are still to be converted. Without it, all are.
-const PENDING_SETTING: &str = "unconverted-rules";
 
 pub(super) fn convert(ingest: &Ingest) -> ApiResult<()> {
-    let store = ingest.store();
-    let stored = store.setting(PENDING_SETTING);
-    let stored = stored.and_then(|bytes| canonical::decode::<Vec<BankId>, MAX_SETTING_BYTES>(&bytes).ok());
-    let mut pending = Vec::new();
-    for bank in stored.unwrap_or_else(|| store.banks().iter().map(|bank| bank.id).collect()) {
+    for bank in ingest.store().banks().iter().map(|bank| bank.id) {
         if ingest.check_may_write(&bank).is_ok() {
             let mut conversion = Conversion { ingest, bank, decisions: BTreeMap::new() };
             conversion.versions().iter().try_for_each(|id| conversion.read(*id))?;
             conversion.commit()?;
-        } else {
-            pending.push(bank);
         }
     }
-    Ok(store.set_setting(PENDING_SETTING, &canonical::encode(&pending))?)
+    Ok(())
 }
 
 struct Conversion<'a> {
