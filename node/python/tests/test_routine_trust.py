@@ -90,9 +90,9 @@ def test_a_name_that_cannot_run_stops_the_script_before_its_first_call(yard: Yar
 
 
 def test_an_ambiguous_name_runs_nothing(yard: Yard) -> None:
-    one = teach(yard.site, description="Variant 1934.")
+    one = teach(yard.site, description="Variant 8077.")
     assert runs(yard.site, one)
-    other = teach(yard.site, description="Variant 9119.")
+    other = teach(yard.site, description="Variant 9713.")
     assert (one.id != other.id, one.name) == (True, other.name)
     assert "cannot run, because several routines have this name" in outcome(yard.site, one)
 
