@@ -123,7 +123,7 @@ async fn a_version_that_was_undone_before_its_revision_was_signed_replaces_nothi
     let old = with_node(dir.path(), fail_and_undo).await.unwrap();
 
     let check = move |teacher: &Teacher, bank| {
-        assert_eq!(teacher.ingest().catalogue().current_versions(&bank, &old), [old]);
+        assert!(teacher.ingest().catalogue().is_current_by_records(&bank, &old));
         assert_eq!(revisions(teacher, bank), 1);
     };
     with_node(dir.path(), check).await.unwrap();
