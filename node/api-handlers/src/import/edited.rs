@@ -114,7 +114,9 @@ fn traits(lesson: &LessonDraft) -> Vec<blake3::Hash> {
     let readers = Vec::from_iter(lesson.tags.projects().chain(work_tags(&lesson.tags)));
     let mut traits =
         vec![format!("title {readers:?} {}", lesson.title), format!("advice {readers:?} {}", lesson.content)];
-    if lesson.tags.has_project() || lesson.class().is_rule() {
+    let class = lesson.class();
+    // A routine with another name and other code is another routine.
+    if !class.is_routine() && (lesson.tags.has_project() || class.is_rule()) {
         traits.push(format!("tags {:?}", lesson.tags));
     }
     traits.iter().map(|it| blake3::hash(it.as_bytes())).collect()
