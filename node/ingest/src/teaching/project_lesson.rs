@@ -32,8 +32,8 @@ const MAX_REMOVED: usize = 256;
 
 /// A lesson about a project, before it is redacted.
 pub struct ProjectLesson {
-    /// An empty title is derived. The tag [`DECISION`] keeps the lesson out of the briefing, and [`CORRECTION`] makes it
-    /// a rule that is always in it.
+    /// An empty title is derived. [`LessonMark::Decision`] keeps the lesson out of the briefing, and
+    /// [`LessonMark::Instruction`] makes it a rule that is always in it.
     pub fields: LessonDraft,
     /// Its trigger phrases.
     pub when: Vec<String>,
