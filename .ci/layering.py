@@ -8,7 +8,7 @@ from pathlib import Path
 
 ASYNC_IO = "tokio|libp2p.*|reqwest"
 # Every other crate of the daemon depends on one of these.
-DAEMON = "stats|banks"
+DAEMON = "stats|banks|script-engine|dashboard"
 # The directories of workspace members, and what they must not reach: members by directory, other crates by name.
 RULES = {
     "protocol/.*": f"{ASYNC_IO}|sled|(store|node|sim)/.*",
