@@ -5,7 +5,7 @@
 //! | layer | public modules | depends on |
 //! | --- | --- | --- |
 //! | redaction | [`redact`] | |
-//! | what a lesson is | [`lesson_class`] | |
+//! | what a lesson is | [`lesson_class`], [`evidence_labels`] | |
 //! | run model | [`run`] | redaction |
 //! | extraction | [`learn`] | run model, comparison of lessons |
 //! | a home's plain files | [`integrity`], [`private_files`] | |
@@ -19,6 +19,7 @@
 //! | commit path | [`replica`] | storage, catalogue |
 
 pub mod catalogue;
+pub mod evidence_labels;
 pub mod example;
 pub mod files;
 pub mod integrity;

@@ -7,9 +7,6 @@ use serde::{Deserialize, Serialize};
 
 use super::{BankLabel, ClaimView, LessonView, Span, Standing, TimeMs};
 
-/// Marks a lesson that is offered to a public bank's curators. It is stored in signed lessons, so never edit it.
-pub const CONTRIBUTION_TAG: &str = "contribution";
-
 /// The `finding` of a site's exception whose shared rule has changed.
 pub const EXCEPTION_FINDING: &str = "exception";
 

@@ -98,7 +98,6 @@ pub use details::RunDetails;
 pub use error::FileError;
 pub use notes::{ImportNote, ImportNotes, NoteKind};
 pub use parts::{BankLesson, IMPORTED, LineOrigin};
-pub use reasoning_traces::REASONING_TRACE;
 pub use routine::{UnstorableCode, storable_code};
 pub use spelling::dropped_characters;
 pub use split::MAX_VALUE_BYTES;

@@ -4,12 +4,10 @@
 
 mod correctness;
 
+use folklore_fixes::tags::REASONING_TRACE;
 use folklore_store::run::MAX_STEP_TEXT_BYTES;
 
 use super::{chat::Role, prelude::*};
-
-/// The tag of a run that is a reasoning trace. A model splits such a run into procedures, and does not judge it.
-pub const REASONING_TRACE: &str = "reasoning-trace";
 
 pub(super) const FORMAT: Format = Format {
     name: "reasoning-traces",

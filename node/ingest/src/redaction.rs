@@ -1,5 +1,6 @@
 //! Decides which values of a run its lessons must not repeat in a bank, and takes them out.
 
+use folklore_fixes::tags::REASONING_TRACE;
 use folklore_privacy::{
     PromptAndTools, Redactions, RunPolicy, Strictness, Supplied, placeholder, public, recorded_name, routine,
 };
@@ -90,7 +91,7 @@ impl Redaction<'_> {
         if self.ingest.library.is_fleet_bank(bank) {
             supplied.set_fleet();
         }
-        if lesson.tags.iter().any(|tag| tag == folklore_formats::REASONING_TRACE) {
+        if lesson.tags.iter().any(|tag| tag == REASONING_TRACE) {
             let texts = [&lesson.title, &lesson.applies_when, &lesson.not_when, &lesson.content];
             supplied.keep_constants(&texts.map(String::as_str).join("\n"));
         }

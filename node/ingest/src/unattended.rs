@@ -4,7 +4,7 @@ use folklore_fixes::{
     ToolKind, failure,
     lesson_text::{self, FixAdvice},
     step::exited_observation,
-    tags::UNCONFIRMED,
+    tags::{UNCONFIRMED, UNMARKED_ERROR},
 };
 use folklore_model_jobs::{is_bare_message, is_refusal, tool_of};
 use folklore_privacy::{is_function_word, pieces, placeholder, restore_proposed};
@@ -15,8 +15,6 @@ use folklore_store::{
     run::{Run, Step},
 };
 
-/// Marks a fix for a result that did not look like a failure. Only a trigger phrase can find such a result.
-const UNMARKED_ERROR: &str = "unmarked-error";
 const CAVEAT: &str = "Not confirmed: this is only what an earlier run did before the error went away.";
 /// The steps after a refused call in which its retry is looked for.
 const MAX_RETRY_STEPS: usize = 4;

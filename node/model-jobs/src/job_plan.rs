@@ -4,8 +4,8 @@
 mod tests;
 
 use folklore_api::Ask;
-use folklore_fixes::tags::Tags;
-use folklore_privacy::{RunKind, Strictness, readers::PRIVATE_TAG};
+use folklore_fixes::tags::{PRIVATE_TAG, Tags};
+use folklore_privacy::{RunKind, Strictness};
 use folklore_protocol::{BankId, Outcome, RunDigest};
 use folklore_store::run::Run;
 

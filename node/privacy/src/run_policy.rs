@@ -3,14 +3,10 @@
 #[cfg(test)]
 mod tests;
 
-use folklore_fixes::tags::Tags;
-use folklore_formats::REASONING_TRACE;
+use folklore_fixes::tags::{PRIVATE_TAG, REASONING_TRACE, Tags};
 use folklore_store::run::{Run, Step};
 
-use super::{
-    readers::PRIVATE_TAG,
-    sanitize::{Caller, GATEWAY_AGENT, Strictness, is_local_work, is_shell_command},
-};
+use super::sanitize::{Caller, GATEWAY_AGENT, Strictness, is_local_work, is_shell_command};
 
 /// The domain of a coding agent's runs.
 pub const CODING: &str = "coding";

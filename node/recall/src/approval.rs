@@ -19,7 +19,7 @@ use std::{
 
 use folklore_api::{ApiError, ApiResult, BankLabel, MIN_ID_PREFIX};
 use folklore_config::{LessonSet, has_tokens, mailboxes::is_sandbox, private_files::HOOKS_DIR};
-use folklore_fixes::tags::Tags;
+use folklore_fixes::tags::{RISKY_TAG, Tags};
 use folklore_privacy::{PrivacyReason, is_automatic, pieces, private_values_of, routine::effective_words};
 use folklore_protocol::{Evidence, Lesson, LessonDraft, LessonId, State};
 use folklore_scope::{PACKAGE_LINE, PackageVersions, package_of};
@@ -36,7 +36,7 @@ use serde::{Deserialize, Serialize};
 
 use self::needs::Needs;
 use super::{
-    danger::{self, Danger, RISKY_TAG},
+    danger::{self, Danger},
     earlier_holds,
     findings::Findings,
     leftovers::Leftovers,

@@ -1,17 +1,18 @@
 //! Tells from a lesson's evidence what wrote it.
 
-use folklore_api::{CONTRIBUTION_TAG, MCP_AGENT, SHELL_AGENT, WriterKind};
-use folklore_fixes::tags::Tags;
+use folklore_api::{MCP_AGENT, SHELL_AGENT, WriterKind};
+use folklore_fixes::tags::{CONTRIBUTION_TAG, Tags};
 use folklore_formats::{EXPORTED, IMPORTED};
 use folklore_protocol::{Claim, Evidence, Record};
-use folklore_store::{example, learn};
+use folklore_store::{
+    evidence_labels::{RESTORED, SHARED},
+    example, learn,
+};
 
-use super::{Library, results::TIDY_AUTHOR, rules::RESTORED};
+use super::{Library, results::TIDY_AUTHOR};
 
 /// The evidence of a lesson from a published folder has this before the hash of its path, in place of an agent.
 pub const FILE_PREFIX: &str = "file:";
-/// In place of an agent, this marks the evidence of a public copy that names its original's writer.
-const SHARED: &str = "shared";
 const PERSON: &str = "person";
 const AGENT: &str = "agent";
 /// A public copy does not reveal which model a site uses.

@@ -16,7 +16,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use folklore_api::{FOOTER, QUOTE, Reliance, SHORT_ID_CHARS, short_id};
-use folklore_fixes::tags::Tags;
+use folklore_fixes::tags::{GUESS_TAG, ONE_SUBJECT_TAG, PAST_CASES_TAG, Tags};
 use folklore_protocol::{
     LessonDraft,
     canonical::{Lines, normalise},
@@ -65,10 +65,6 @@ const PAST_CASES: &str = "Source: the right answers of past cases.";
 const ONE_SUBJECT: &str = ". A lesson that names a subject holds only for it, not for similar ones";
 /// The remark on a new lesson. It adds nothing to the line that names a reviewer.
 pub(crate) const FROM_ONE_RUN: &str = "From one run.";
-/// Marks a lesson that a model wrote from verdicts, without any reviewer's words.
-pub const GUESS_TAG: &str = "guess";
-/// Marks a lesson for one subject that a model wrote from imported right answers, and from no correction.
-pub const PAST_CASES_TAG: &str = "past-cases";
 const DAY_SECONDS: u64 = 24 * 3600;
 
 /// Whose lessons a block has, in the order of the blocks.
@@ -101,7 +97,7 @@ impl LessonToRender<'_> {
     }
 
     fn is_for_one_subject(&self) -> bool {
-        self.lesson.tags.has(triggers::ONE_SUBJECT_TAG)
+        self.lesson.tags.has(ONE_SUBJECT_TAG)
     }
 
     /// Whether a line names its source, to which [`FROM_ONE_RUN`] would add only doubt.
@@ -216,7 +212,7 @@ fn header(source: Source, is_in_repository: bool, has_subjects: bool, budget: us
 
 /// What a block's header says about these lessons, for a text that has no size limit.
 pub fn about<'a>(is_teams: bool, mut lessons: impl Iterator<Item = &'a LessonDraft>) -> String {
-    let has_subjects = lessons.any(|lesson| lesson.tags.has(triggers::ONE_SUBJECT_TAG));
+    let has_subjects = lessons.any(|lesson| lesson.tags.has(ONE_SUBJECT_TAG));
     format!("{}{}", if is_teams { TEAM } else { STRANGERS }, if has_subjects { ONE_SUBJECT } else { "" })
 }
 

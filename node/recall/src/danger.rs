@@ -31,7 +31,7 @@ mod verdict_tests;
 
 use std::{borrow::Cow, fmt};
 
-use folklore_fixes::tags::Tags;
+use folklore_fixes::tags::{RISKY_COMMAND_TAG, RISKY_TAG, Tags, UNVERIFIED_LINK_TAG};
 use serde::{Deserialize, Serialize};
 
 use self::grammar::Word;
@@ -42,13 +42,9 @@ pub(crate) use self::{
 };
 use super::prompt_injection;
 
-/// The tag with which an author asks that a person approve its lesson.
-pub const RISKY_TAG: &str = "risky";
-const UNVERIFIED_LINK_TAG: &str = "unverified-link";
-
 /// Whether a tag makes its lesson wait for approval.
 pub fn is_hold_tag(tag: &str) -> bool {
-    [ran::TAG, RISKY_TAG, UNVERIFIED_LINK_TAG].contains(&tag)
+    [RISKY_COMMAND_TAG, RISKY_TAG, UNVERIFIED_LINK_TAG].contains(&tag)
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -115,7 +111,7 @@ impl Danger {
             return Some(Self::OverridesInstructions);
         }
         let tagged = [
-            (ran::TAG, Self::RanRiskyCommand),
+            (RISKY_COMMAND_TAG, Self::RanRiskyCommand),
             (RISKY_TAG, Self::MarkedRisky),
             (UNVERIFIED_LINK_TAG, Self::UnverifiedLink),
         ];

@@ -9,14 +9,13 @@
 
 use std::collections::BTreeSet;
 
-use folklore_fixes::tags::Tags;
+use folklore_fixes::tags::{FOR_TOOL_PREFIX, Tags};
 use folklore_store::example::agent::{self, SKETCH_HASHES, UNDESCRIBED, WORK_PREFIX};
 pub use folklore_store::nearest::Fit;
 
 /// The names of one run or lesson, and likewise its descriptions.
 pub(crate) const MAX_WORK_TAGS: usize = 3;
 
-const TOOL_PREFIX: &str = "for-tool:";
 const MAX_TOOL_TAGS: usize = 2;
 /// A system prompt begins with what the agent is for. Retrieved text and a caller's details usually follow.
 const PROMPT_WORDS: usize = 64;
@@ -121,7 +120,7 @@ pub fn tool_tags(advice: &str, tools: &[String]) -> Vec<String> {
     let mut tags = BTreeSet::new();
     for tool in tools {
         let is_identifier = !tool.chars().skip(1).all(char::is_lowercase) || advice.contains(&format!("`{tool}`"));
-        let tag = format!("{TOOL_PREFIX}{tool}");
+        let tag = format!("{FOR_TOOL_PREFIX}{tool}");
         if is_identifier && words.contains(tool.as_str()) && tag.len() <= folklore_protocol::MAX_TAG_BYTES {
             tags.insert(tag);
         }
@@ -131,7 +130,7 @@ pub fn tool_tags(advice: &str, tools: &[String]) -> Vec<String> {
 
 /// The tools that a lesson with these tags is about.
 pub fn tagged_tools(tags: &[String]) -> Vec<&str> {
-    tags.iter().filter_map(|tag| tag.strip_prefix(TOOL_PREFIX)).collect()
+    tags.iter().filter_map(|tag| tag.strip_prefix(FOR_TOOL_PREFIX)).collect()
 }
 
 /// The words without capitals, digits or the signs of an address, so that a sketch confirms no guess about those. In

@@ -124,7 +124,7 @@ pub use self::{
     backlogs::Backlog,
     compact::LessonToRender,
     danger::{
-        Danger, Harm, RISKY_TAG,
+        Danger, Harm,
         advice::recommended,
         cause::held_words,
         is_hold_tag,
@@ -167,10 +167,7 @@ pub use self::{
     reliance::LessonRecord,
     removals::Removal,
     result_index::BankView,
-    results::{
-        FROM_CONVERSATION, FROM_CORRECTION, FROM_PAST_CASES, Recipients, SAFETY_TAG, TIDY_AUTHOR, TrialRun,
-        may_be_persons_word, rests_on_right_answer, wording,
-    },
+    results::{Recipients, TIDY_AUTHOR, TrialRun, may_be_persons_word, rests_on_right_answer, wording},
     retraction::{
         CORRECTED, OUTDATED, RETIRED, RETRACTED_CONTRAST, RETRACTED_SINGLE, UNDONE, WENT_BACK, follows_from_grades,
         is_removal, is_retraction, reason_for,
@@ -183,10 +180,9 @@ pub use self::{
     routine_record::{FailedRoutine, results_key, verdicts_key},
     routine_set::MAX_ROUTINES,
     rules::{
-        COPY_PREFIX, CORRECTED_TAG, DISAGREEMENT_TAG, MERGED_TAG, PLAYBOOK_TRACK, RESTORED, REVISED_IN_DISPUTE_TAG,
-        are_both_restored, copy_tag, evidence_in, is_dispute_tag, is_in_other_playbook, is_recovered, is_writers,
-        line_body, recovered_tag, relearned_tag, restored_from, reversals_of, reversals_tag, track_of, were_compared,
-        written_ms,
+        PLAYBOOK_TRACK, are_both_restored, copy_tag, evidence_in, is_dispute_tag, is_in_other_playbook, is_recovered,
+        is_writers, line_body, recovered_tag, relearned_tag, restored_from, reversals_of, reversals_tag, track_of,
+        were_compared, written_ms,
     },
     run_places::is_usual,
     selection::{BUDGET, Candidate, Selection, scope_anchors, shown_anchors},

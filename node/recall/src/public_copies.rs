@@ -5,8 +5,8 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use folklore_api::{ApiResult, CONTRIBUTION_TAG};
-use folklore_fixes::tags::Tags;
+use folklore_api::ApiResult;
+use folklore_fixes::tags::{CONTRIBUTION_TAG, Tags};
 use folklore_protocol::{BankId, Lesson, LessonId, Standing};
 use folklore_scope::{PLACED_TAG, environment::environment_of};
 use folklore_store::{memo::Memo, storage::bank::BankInfo};

@@ -6,21 +6,18 @@ use std::sync::Arc;
 
 use folklore_api::Reliance;
 use folklore_banks::short_bank_id;
-use folklore_fixes::tags::Tags;
+use folklore_fixes::tags::{CORRECTED_TAG, Tags};
 use folklore_protocol::{
     BankId, Lesson, Standing,
     results::{Evaluation, Finding, PassRate},
 };
 use folklore_scope::PLACED_TAG;
-use folklore_store::{lesson_class::Classified, storage::bank::BankInfo};
+use folklore_store::{evidence_labels::FROM_VERDICT, lesson_class::Classified, storage::bank::BankInfo};
 
 use super::{
-    Candidate, Danger, Library, Selector, authorship::LessonAuthor, compact::FROM_ONE_RUN,
-    results::may_be_persons_word, rules::CORRECTED_TAG,
+    Candidate, Danger, Library, Selector, authorship::LessonAuthor, compact::FROM_ONE_RUN, results::may_be_persons_word,
 };
 
-/// `judged_by` of a lesson that a model wrote from a failure without a correction. Stored, so never reword it.
-pub const FROM_VERDICT: &str = "a guess from a failed run";
 const BY_CURATOR: &str = "Published by a curator.";
 const ONLY_FAILURES: &str = "Only failures have been reported.";
 const UNCONFIRMED_FIX: &str =

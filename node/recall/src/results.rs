@@ -8,7 +8,7 @@ pub mod wording;
 use std::collections::BTreeSet;
 
 use folklore_api::{ApiResult, short_id};
-use folklore_fixes::tags::Tags;
+use folklore_fixes::tags::{GUESS_TAG, ONE_SUBJECT_TAG, SAFETY_TAG, Tags};
 use folklore_privacy::is_automatic;
 use folklore_protocol::{
     BankId, Evidence, Lesson, LessonId, LessonKind, Standing,
@@ -17,6 +17,7 @@ use folklore_protocol::{
 use folklore_scope::environment::environment_of;
 use folklore_stats::{BankLesson, RunKey};
 use folklore_store::{
+    evidence_labels::{FROM_CONVERSATION, FROM_CORRECTION, FROM_PAST_CASES},
     lesson_class::Classified,
     storage::{
         bank::BankInfo,
@@ -25,18 +26,10 @@ use folklore_store::{
 };
 
 pub(crate) use super::result_index::BankView;
-use super::{Candidate, Library, Selection, compact::GUESS_TAG, danger, triggers::ONE_SUBJECT_TAG};
+use super::{Candidate, Library, Selection, danger};
 
-/// The tag with which an author marks a warning about harm.
-pub const SAFETY_TAG: &str = "safety";
-/// `judged_by` of a reflection's lesson that may record what the user said. Stored, so never reword it.
-pub const FROM_CONVERSATION: &str = "a reflection on the conversation";
 /// `induced_by` of a lesson that `tidy` merged or reworded. Its original may have been a person's. Stored too.
 pub const TIDY_AUTHOR: &str = "tidy";
-/// `judged_by` of a lesson that a model wrote from a correction. Stored, so never reword it.
-pub const FROM_CORRECTION: &str = "a correction of the run";
-/// `judged_by` of a lesson that a model wrote from imported right answers, without any reviewer's words. Stored too.
-pub const FROM_PAST_CASES: &str = "the right answers of imported cases";
 
 /// Whose agents a lesson may be kept from. That decides which pins protect it.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -14,8 +14,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use folklore_api::{self as api, ApiError, ApiResult, CONTRIBUTION_TAG, ConflictKind, Span, short_id};
+use folklore_api::{self as api, ApiError, ApiResult, ConflictKind, Span, short_id};
 use folklore_banks::{Banks, to_claim, voice_name};
+use folklore_fixes::tags::CONTRIBUTION_TAG;
 use folklore_privacy::routine::effective_words;
 use folklore_protocol::{Assessment, AuthorId, Lesson, LessonId, State, Vote, results::Evaluation};
 use folklore_store::{lesson_class::Classified, storage::bank::BankInfo};

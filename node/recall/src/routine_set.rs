@@ -5,15 +5,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use folklore_fixes::tags::Tags;
+use folklore_fixes::tags::{CORRECTED_TAG, Tags};
 use folklore_protocol::LessonId;
 use folklore_scope::{Place, environment::environment_of};
 use folklore_store::lesson_class::Classified;
 
-use super::{
-    Candidate, CandidateStatus, Danger, Eligibility,
-    rules::{CORRECTED_TAG, were_compared},
-};
+use super::{Candidate, CandidateStatus, Danger, Eligibility, rules::were_compared};
 
 /// The routines of one place. Agents read the description of each.
 pub const MAX_ROUTINES: usize = 6;

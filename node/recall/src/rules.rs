@@ -4,11 +4,13 @@
 //! stored in signed records. Never edit them.
 
 use folklore_banks::Shards;
-use folklore_fixes::tags::Tags;
+use folklore_fixes::tags::{
+    COPY_PREFIX, DISAGREEMENT_TAG, RECOVERED_PREFIX, RELEARNED_PREFIX, REVERSALS_PREFIX, REVISED_IN_DISPUTE_TAG, Tags,
+};
 use folklore_privacy::is_automatic;
 use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonId, Record, State};
 use folklore_scope::PLACED_TAG;
-use folklore_store::{example::agent::may_be_same, lesson_class::Classified};
+use folklore_store::{evidence_labels::RESTORED, example::agent::may_be_same, lesson_class::Classified};
 
 use super::{
     Candidate, Library, Recipients,
@@ -17,21 +19,6 @@ use super::{
 
 /// The name of the writer's track for playbooks. The run log stores it.
 pub const PLAYBOOK_TRACK: &str = "playbook";
-/// Marks a rule that replaces several.
-pub const MERGED_TAG: &str = "merged";
-/// Marks a rule whose site disputes another site's version.
-pub const DISAGREEMENT_TAG: &str = "sites-disagree";
-/// Marks a version that a correction in words has led to. Its predecessors' results do not speak against it.
-pub const CORRECTED_TAG: &str = "corrected";
-/// Marks a later version of either side in such a dispute.
-pub const REVISED_IN_DISPUTE_TAG: &str = "revised-in-dispute";
-const RECOVERED_PREFIX: &str = "recovered:";
-/// Counts how often in a row a rule's sites have undone each other's change.
-const REVERSALS_PREFIX: &str = "reversals:";
-/// Marks the evidence of a copy with which a person has gone back to an earlier version.
-pub const RESTORED: &str = "restored";
-/// Numbers the restored copies of one version, because a rewrite must show which of them its writer had read.
-pub const COPY_PREFIX: &str = "restored:";
 
 /// The writer's track that a rule is on. Rules on different tracks are never merged.
 pub fn track_of(rule: &Lesson) -> Option<&'static str> {
@@ -90,7 +77,7 @@ pub fn written_ms(records: &[Record]) -> Option<u64> {
 
 /// An erased id is never stored again, so a rule that is learned again in the same words needs another.
 pub fn relearned_tag(loss_ms: u64) -> String {
-    format!("relearned:{}", letters_of(loss_ms))
+    format!("{RELEARNED_PREFIX}{}", letters_of(loss_ms))
 }
 
 /// Takes the place of [`relearned_tag`] in a rule that was written from a lost rule's runs, and not for a new grade.

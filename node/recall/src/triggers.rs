@@ -7,7 +7,7 @@
 use std::{cell::LazyCell, collections::BTreeSet};
 
 use folklore_api::{ApiError, ApiResult};
-use folklore_fixes::tags::Tags;
+use folklore_fixes::tags::{ONE_SUBJECT_TAG, Tags};
 use folklore_privacy::placeholder;
 use folklore_protocol::{
     LessonDraft, MAX_CONDITION_BYTES,
@@ -18,10 +18,6 @@ use folklore_store::{
     phrases::{Haystack, MAX_PHRASES, add_phrase, without_escapes},
     search::index::tokens::tokenize,
 };
-
-/// Marks a lesson that holds only for the subject that its phrases name. A grader's convention for one quantity is
-/// wrong for a similar one.
-pub const ONE_SUBJECT_TAG: &str = "one-subject";
 
 const MAX_PHRASE_BYTES: usize = 200;
 /// A reflection's limits are lower, so that any phrases within them fit a lesson's condition together.

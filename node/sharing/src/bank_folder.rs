@@ -13,12 +13,12 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use folklore_fixes::tags::Tags;
+use folklore_fixes::tags::{RISKY_TAG, Tags};
 use folklore_protocol::{
     Lesson, MAX_BANK_NAME_BYTES,
     canonical::{Lines, normalise},
 };
-use folklore_recall::{MAX_DESCRIPTION_BYTES, RISKY_TAG};
+use folklore_recall::MAX_DESCRIPTION_BYTES;
 use folklore_scope::PackageVersions;
 use serde::{Deserialize, de::DeserializeOwned};
 use toml::Spanned;

@@ -2,17 +2,17 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use folklore_api::{self as api, ApiError, ApiResult, CONTRIBUTION_TAG, CommunityRequest, ErrorCode, InBank};
+use folklore_api::{self as api, ApiError, ApiResult, CommunityRequest, ErrorCode, InBank};
 use folklore_banks::{Banks, Shards, to_view};
 use folklore_config::{JoinedMailbox, MailboxLocation, PUBLIC_SLOT};
-use folklore_fixes::tags::{NEEDS_PREFIX, SUPERSEDES_PREFIX, Tags};
+use folklore_fixes::tags::{CONTRIBUTION_TAG, NEEDS_PREFIX, NOTE_NAME_PREFIX, SUPERSEDES_PREFIX, Tags};
 use folklore_ingest::{Ingest, IngestError};
 use folklore_privacy::{LessonSource, Readers, Redactions, public};
 use folklore_protocol::{BankId, Claim, Lesson, LessonId, State};
 use folklore_recall::{Approvals, authorship::shared_evidence};
 use folklore_scope::{PLACED_TAG, PackageVersions, environment::environment_of};
 use folklore_store::{example::agent, lesson_class::Classified, storage::bank::BankInfo};
-use folklore_workspace::{notes::NAME_PREFIX, remote};
+use folklore_workspace::remote;
 
 use super::{
     joining::Joining,
@@ -271,7 +271,7 @@ fn public_copy(lesson: &Lesson, project: Option<&str>) -> ApiResult<Lesson> {
         return Err(refused("it is an agent's own routine, which no follower's agent would get".into()));
     }
     let mut draft = public::without_project(lesson.fields().clone(), project);
-    draft.tags.retain(|tag| ![NEEDS_PREFIX, SUPERSEDES_PREFIX, NAME_PREFIX].iter().any(|it| tag.starts_with(it)));
+    draft.tags.retain(|tag| ![NEEDS_PREFIX, SUPERSEDES_PREFIX, NOTE_NAME_PREFIX].iter().any(|it| tag.starts_with(it)));
     draft.tags.retain(|tag| !agent::is_work_tag(tag));
     draft.tags.truncate(folklore_protocol::MAX_TAGS - 1);
     draft.tags.push(CONTRIBUTION_TAG.into());

@@ -1,10 +1,9 @@
 //! The public copy of a part of a playbook: its advice and its place, and nothing about the fleet that wrote it.
 
-use folklore_api::CONTRIBUTION_TAG;
-use folklore_fixes::tags::{ERROR_PREFIX, EXPIRES_PREFIX, TEMPORARY, TRIGGERS};
+use folklore_fixes::tags::{CONTRIBUTION_TAG, ERROR_PREFIX, EXPIRES_PREFIX, SAFETY_TAG, TEMPORARY, TRIGGERS};
 use folklore_privacy::{Redactions, public};
 use folklore_protocol::{Lesson, MAX_TAGS};
-use folklore_recall::{SAFETY_TAG, is_hold_tag};
+use folklore_recall::is_hold_tag;
 use folklore_scope::{Place, environment::environment_of, is_calls_tag, is_place_tag};
 use folklore_scripts::routine;
 use folklore_store::lesson_class::{Classified, LessonMark};

@@ -9,10 +9,9 @@ use folklore_api_server::MAX_TEACH_BYTES;
 use folklore_banks::local_bank;
 use folklore_client::typed;
 use folklore_config::team_bank;
-use folklore_fixes::tags::{ALL_PROJECTS, PROJECT_PREFIX};
+use folklore_fixes::tags::{ALL_PROJECTS, PRIVATE_TAG, PROJECT_PREFIX};
 use folklore_ingest::title;
 use folklore_os::dirs;
-use folklore_privacy::readers::PRIVATE_TAG;
 use folklore_protocol::{MAX_TAGS, MAX_TASK_BYTES, State as LessonState};
 use folklore_recall::{OptionNames, teach_guidance};
 use folklore_store::{

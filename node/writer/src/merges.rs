@@ -16,13 +16,13 @@ use std::{
 
 use folklore_api::ApiResult;
 use folklore_banks::{SyncWatch, wait};
-use folklore_fixes::tags::Tags;
+use folklore_fixes::tags::{MERGED_TAG, Tags};
 use folklore_pacing::timing;
 use folklore_protocol::{
     AuthorId, BankId, LessonId,
     duties::{MIN_FAN_IN, MergeTree, merge_wait_ms},
 };
-use folklore_recall::{Candidate, MERGED_TAG};
+use folklore_recall::Candidate;
 use folklore_run_log::Inquiry;
 use folklore_scope::{Place, environment::environment_of};
 use folklore_store::lesson_class::Classified;

@@ -6,6 +6,7 @@ use folklore_protocol::{LessonDraft, LessonKind, MAX_CONDITION_BYTES, MAX_DOMAIN
 
 use super::draft::{Draft, Given, evidence};
 use crate::{
+    evidence_labels::FROM_USER,
     lesson_class::LessonMark,
     run::{Run, one_line, shorten},
 };
@@ -21,7 +22,7 @@ pub(super) fn lessons(run: &Run, given: Given<'_>) -> Vec<Draft> {
     // A subagent's "user" is another model.
     let has_user = !run.tags.iter().any(|tag| tag == "subagent");
     let rules = if has_user { corrections(&run.task, &steps) } else { Vec::new() };
-    let rules = rules.into_iter().map(|rule| (of_correction(rule), "the user".to_owned()));
+    let rules = rules.into_iter().map(|rule| (of_correction(rule), FROM_USER.to_owned()));
     let of_run = std::cell::LazyCell::new(|| evidence(&[run]));
     let draft = |(mut fields, judged_by): (LessonDraft, String)| {
         fields.domain = shorten(&run.domain, MAX_DOMAIN_BYTES);

@@ -4,8 +4,7 @@ use folklore_api::{self as api, ApiError, ApiResult, EndResponse, Grade, InBank}
 use folklore_banks::{RunQuery, archive, stored_names};
 use folklore_event_handlers::{Alias, NamedConversation};
 use folklore_events::{ConversationEnd, Event, EventKind, NameHash, Origin, RunTag};
-use folklore_fixes::tags::Tags;
-use folklore_privacy::readers::PRIVATE_TAG;
+use folklore_fixes::tags::{PRIVATE_TAG, Tags};
 use folklore_protocol::{Outcome, RunDigest};
 use folklore_scope::Environment;
 use folklore_store::{

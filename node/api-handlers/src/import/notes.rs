@@ -7,11 +7,11 @@ use std::{
 
 use folklore_api::{ApiResult, ImportedFile, NoteOrigin};
 use folklore_banks::local_bank;
-use folklore_fixes::tags::Tags;
+use folklore_fixes::tags::{PRIVATE_TAG, STANDING, Tags};
 use folklore_formats::{FileError, IMPORTED, ImportNotes, NoteKind, file_name, markdown};
 use folklore_ingest::{Bulk, ExtractorBackend, ImportLog};
 use folklore_os::dirs::canonicalize;
-use folklore_privacy::{LessonSource, NoteSubject, Readers, Redactions, Supplied, Withheld, readers::PRIVATE_TAG};
+use folklore_privacy::{LessonSource, NoteSubject, Readers, Redactions, Supplied, Withheld};
 use folklore_protocol::{BankId, Claim, Lesson, LessonId, MAX_TAG_BYTES};
 use folklore_recall::OUTDATED;
 use folklore_scope::{self as scope, HostKey};
@@ -471,7 +471,7 @@ fn add_tags(note: &mut markdown::Note, origin: &NoteOrigin, is_local: bool, read
         fields.tags.push(origin.name.clone());
     }
     if is_standing {
-        fields.tags.push(notes::STANDING.to_owned());
+        fields.tags.push(STANDING.to_owned());
     }
     fields.tags.push(wording_tag(&fields.content));
     if let Some(subfolder) = &origin.subfolder

@@ -6,9 +6,10 @@ use std::{
 };
 
 use folklore_api::{ApiResult, ImportResponse, ImportedFile};
+use folklore_fixes::tags::PRIVATE_TAG;
 use folklore_formats::{Item, NoteKind, RunDetails, file_name};
 use folklore_ingest::{ExtractorBackend, Rejected};
-use folklore_privacy::{LessonSource, Readers, Withheld, readers::PRIVATE_TAG};
+use folklore_privacy::{LessonSource, Readers, Withheld};
 use folklore_scope::personal::is_personal;
 use folklore_store::run::Run;
 use folklore_workspace::{Project, Survey, touches_excluded_folder};

@@ -14,9 +14,8 @@ use std::{
 
 use folklore_api::ApiResult;
 use folklore_banks::archive;
-use folklore_fixes::tags::Tags;
+use folklore_fixes::tags::{PRIVATE_TAG, Tags};
 use folklore_pacing::{Pacer, timing};
-use folklore_privacy::readers::PRIVATE_TAG;
 use folklore_protocol::{AuthorId, Lesson, LessonId, RunDigest};
 use folklore_recall::{BankView, Recipients};
 use folklore_store::{run::Run, storage::bank::BankInfo};

@@ -3,9 +3,9 @@
 use folklore_api::{self as api, ApiError, ApiResult, SupersededLesson};
 use folklore_banks::local_bank;
 use folklore_event_handlers::Conversations;
-use folklore_fixes::tags::{PROJECT_PREFIX, Tags};
+use folklore_fixes::tags::{PRIVATE_TAG, PROJECT_PREFIX, Tags};
 use folklore_ingest::Replaced;
-use folklore_privacy::{LessonSource, Readers, readers::PRIVATE_TAG};
+use folklore_privacy::{LessonSource, Readers};
 use folklore_scope::personal::{self, PERSONAL_TAG};
 use folklore_store::storage::bank::BankInfo;
 

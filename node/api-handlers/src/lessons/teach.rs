@@ -5,9 +5,9 @@ use folklore_api::{
 };
 use folklore_banks::short_bank_id;
 use folklore_event_handlers::Conversations;
-use folklore_fixes::tags::{PROJECT_PREFIX, Tags};
+use folklore_fixes::tags::{PRIVATE_TAG, PROJECT_PREFIX, Tags};
 use folklore_ingest::{MAX_REPLACED, NewVersion, ProjectLesson, Replaced, Stated, add_expiry, title};
-use folklore_privacy::{readers::PRIVATE_TAG, redacted_passages};
+use folklore_privacy::redacted_passages;
 use folklore_protocol::{Evidence, Outcome};
 use folklore_recall::triggers;
 use folklore_run_log::{Authored, unknown_episode};

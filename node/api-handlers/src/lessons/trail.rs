@@ -9,11 +9,13 @@ use folklore_protocol::{
     AuthorId, BankId, Claim, Evidence, Lesson, LessonId, Outcome,
     results::{Evaluation, Finding, LessonResults},
 };
-use folklore_recall::{
-    FROM_CONVERSATION, FROM_CORRECTION, FROM_PAST_CASES, LessonAuthor, LessonRecord, Recipients, reliance, wording,
-};
+use folklore_recall::{LessonAuthor, LessonRecord, Recipients, reliance, wording};
 use folklore_scope::{PLACED_TAG, Place};
-use folklore_store::{lesson_class::Classified, storage::bank::BankInfo};
+use folklore_store::{
+    evidence_labels::{FROM_CONVERSATION, FROM_CORRECTION, FROM_PAST_CASES, FROM_USER, FROM_VERDICT},
+    lesson_class::Classified,
+    storage::bank::BankInfo,
+};
 
 use super::{Lessons, place_label::place_label};
 
@@ -266,8 +268,8 @@ fn cause(evidence: &Evidence, writer: LessonAuthor<'_>) -> (String, bool) {
         _ if writer == LessonAuthor::Tidy => ("a tidy pass", false),
         FROM_CORRECTION if evidence.attempts <= 1 => ("a corrected run", true),
         FROM_PAST_CASES if evidence.attempts <= 1 => ("an imported case", true),
-        FROM_CONVERSATION | "the user" => ("a conversation", true),
-        reliance::FROM_VERDICT => ("a failed run", true),
+        FROM_CONVERSATION | FROM_USER => ("a conversation", true),
+        FROM_VERDICT => ("a failed run", true),
         _ if writer == LessonAuthor::Person && evidence.run_digest.is_none() => ("a person", false),
         _ if !has_run => match writer {
             LessonAuthor::Agent => ("an agent", false),

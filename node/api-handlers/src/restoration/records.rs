@@ -7,14 +7,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_api::{ApiError, ApiResult, RoutineState};
-use folklore_fixes::tags::PROPOSES_PREFIX;
+use folklore_fixes::tags::{COPY_PREFIX, MERGED_TAG, PROPOSES_PREFIX};
 use folklore_privacy::redacted;
 use folklore_protocol::{
     BankId, Basis, Claim, Evidence, History, Lesson, LessonDraft, LessonId, MAX_TAGS,
     rulebook::{self, Maker, Revision},
 };
-use folklore_recall::{COPY_PREFIX, Decision, MERGED_TAG, RESTORED, WENT_BACK, copy_tag, is_dispute_tag, is_writers};
-use folklore_store::catalogue::Catalogue;
+use folklore_recall::{Decision, WENT_BACK, copy_tag, is_dispute_tag, is_writers};
+use folklore_store::{catalogue::Catalogue, evidence_labels::RESTORED};
 
 use super::plan::{Planner, Step};
 use crate::Services;

@@ -8,8 +8,7 @@ use std::{
 };
 
 use folklore_api::{ApiResult, TidyBacklog, short_id};
-use folklore_fixes::tags::{TEMPORARY, Tags};
-use folklore_privacy::readers::PRIVATE_TAG;
+use folklore_fixes::tags::{PRIVATE_TAG, TEMPORARY, Tags};
 use folklore_protocol::{BankId, Lesson, LessonId, Standing, State};
 use folklore_recall::{Candidate, scope_anchors, triggers};
 use folklore_scope::{Scope, personal::is_personal};

@@ -3,9 +3,10 @@
 use folklore_api::ApiResult;
 use folklore_banks::archive;
 use folklore_events::Origin;
+use folklore_fixes::tags::PRIVATE_TAG;
 use folklore_formats::page;
 use folklore_ingest::unattended;
-use folklore_privacy::{Redactions, readers::PRIVATE_TAG};
+use folklore_privacy::Redactions;
 use folklore_protocol::{BankId, Outcome, RunDigest};
 use folklore_run_log::{RunLog, Session};
 use folklore_store::{

@@ -9,8 +9,6 @@ use regex::{Match, Regex};
 
 /// The links that are remembered of a conversation.
 pub const MAX_LINKS: usize = 256;
-/// Marks a lesson with a link that its author never used. It waits for approval.
-pub const UNVERIFIED_TAG: &str = "unverified-link";
 
 /// A URL, an IPv4 address, or a name in a top-level domain that is no usual file extension or method.
 static LINK: LazyLock<Regex> = LazyLock::new(|| {

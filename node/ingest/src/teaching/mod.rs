@@ -22,6 +22,7 @@ use std::{collections::VecDeque, path::Path, sync::Arc};
 
 use folklore_api::{ApiResult, OtherBanks};
 use folklore_config::{LessonSet, private_files::HOOKS_DIR};
+use folklore_fixes::tags::UNVERIFIED_LINK_TAG;
 use folklore_protocol::{BankId, Claim, LessonId, State as LessonState, Verdict};
 use folklore_recall::{Approvals, Audience, Eligibility, LessonUse, RecentCommands, SelectionState, Selector, ran};
 use folklore_stats::ErrorHistory;
@@ -152,7 +153,7 @@ impl Teacher {
     pub fn review_tags(&self, text: &str) -> Vec<String> {
         let mut tags = Vec::new();
         if links::has_unused(text, self.0.links.lock().iter()) {
-            tags.push(links::UNVERIFIED_TAG.into());
+            tags.push(UNVERIFIED_LINK_TAG.into());
         }
         if self.0.risky_commands.lock().are_worded_by(text) {
             tags.extend(ran::tags());

@@ -6,6 +6,7 @@ use folklore_protocol::{BankId, Evidence, Lesson, LessonId};
 use folklore_recall::{Audience, Candidate};
 use folklore_scope::personal::is_personal;
 use folklore_store::{
+    evidence_labels::FROM_USER,
     lesson_class::{Classified, LessonMark},
     sameness::Profile,
 };
@@ -50,7 +51,7 @@ impl Teacher {
             ingest.report_again(
                 bank,
                 rule,
-                Evidence { judged_by: "the user".into(), ..Evidence::told("extractive") },
+                Evidence { judged_by: FROM_USER.into(), ..Evidence::told("extractive") },
             )?;
         }
         Ok(())

@@ -7,13 +7,14 @@ use std::collections::BTreeSet;
 
 use folklore_api::{ApiError, ApiResult, short_id};
 use folklore_fixes::tags::{
-    ALL_PROJECTS, FIX_PREFIX, FOLDS_PREFIX, NEEDS_PREFIX, PROJECT_PREFIX, PROPOSES_PREFIX, SUPERSEDES_PREFIX, Tags,
+    ALL_PROJECTS, FIX_PREFIX, FOLDS_PREFIX, NEEDS_PREFIX, ONE_SUBJECT_TAG, PRIVATE_TAG, PROJECT_PREFIX,
+    PROPOSES_PREFIX, SAFETY_TAG, STANDING, SUPERSEDES_PREFIX, Tags,
 };
-use folklore_privacy::{is_automatic, readers::PRIVATE_TAG};
+use folklore_privacy::is_automatic;
 use folklore_protocol::{
     BankId, Evidence, History, Lesson, LessonDraft, LessonId, LessonKind, MAX_TAGS, MAX_TASK_BYTES,
 };
-use folklore_recall::{SAFETY_TAG, is_hold_tag, kind_of_work, support, triggers};
+use folklore_recall::{is_hold_tag, kind_of_work, support, triggers};
 use folklore_scope::{
     self as scope, PLACED_TAG, Place, Scope, StatedScope, TEAM_TAG,
     environment::{self, environment_of},
@@ -280,7 +281,7 @@ fn inherit_wording(fields: &mut LessonDraft, old: &[&Lesson]) -> ApiResult<()> {
     tags.retain(|tag| is_same_advice || still_holds(tag));
     tags.retain(|tag| is_note || !notes::is_note(std::slice::from_ref(tag)));
     // The other steps decide about these.
-    tags.retain(|tag| !is_history_tag(tag) && !scope::is_place_tag(tag) && tag != notes::STANDING);
+    tags.retain(|tag| !is_history_tag(tag) && !scope::is_place_tag(tag) && tag != STANDING);
     tags.retain(|tag| Role::of(std::slice::from_ref(tag)).is_none());
     fields.tags.extend(tags);
     fields.kind = first.kind;
@@ -376,7 +377,7 @@ fn inherit_role(fields: &mut LessonDraft, stated: Option<Role>, all: &[Lesson], 
     fields.tags.retain(|tag| Role::of(std::slice::from_ref(tag)).is_none());
     fields.tags.extend(role.map(|role| role.tag().to_owned()));
     if role == Some(Role::Rule) {
-        fields.tags.retain(|tag| tag != triggers::ONE_SUBJECT_TAG);
+        fields.tags.retain(|tag| tag != ONE_SUBJECT_TAG);
     } else {
         fields.tags.retain(|tag| tag != ALL_PROJECTS);
     }
@@ -415,7 +416,7 @@ fn inherit_places(fields: &mut LessonDraft, stated: &Stated, old: &[&Lesson]) ->
 fn inherit_marks(fields: &mut LessonDraft, old: &[&Lesson]) {
     let mut marks = vec![TEAM_TAG, PRIVATE_TAG, SAFETY_TAG];
     if !fields.tags.has(scope::PATHS_TAG) && Role::of(&fields.tags) != Some(Role::Rule) {
-        marks.push(notes::STANDING);
+        marks.push(STANDING);
     }
     marks.retain(|mark| old.iter().any(|old| old.tags.has(mark)));
     fields.tags.extend(marks.into_iter().map(str::to_owned));

@@ -3,10 +3,10 @@
 use std::cmp::Reverse;
 
 use folklore_api::ApiResult;
-use folklore_fixes::tags::Tags;
+use folklore_fixes::tags::{COPY_PREFIX, CORRECTED_TAG, MERGED_TAG, Tags};
 use folklore_privacy::{Supplied, is_automatic};
 use folklore_protocol::{Evidence, Lesson};
-use folklore_recall::{COPY_PREFIX, CORRECTED_TAG, Candidate, MERGED_TAG, may_be_persons_word};
+use folklore_recall::{Candidate, may_be_persons_word};
 use folklore_store::lesson_class::Classified;
 
 use super::{ProjectLesson, Replaced, Teacher, successor::is_history_tag};

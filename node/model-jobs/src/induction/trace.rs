@@ -6,7 +6,7 @@
 pub(crate) mod parts;
 
 use folklore_api::Ask;
-use folklore_formats::REASONING_TRACE;
+use folklore_fixes::tags::REASONING_TRACE;
 use folklore_store::run::{Run, RunStatus};
 
 pub(super) const RULES: &str = concat!(

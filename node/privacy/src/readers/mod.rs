@@ -7,15 +7,10 @@ pub mod public;
 
 use std::fmt;
 
-use folklore_fixes::tags::Tags;
+use folklore_fixes::tags::{PERSONAL_FILE_TAG, PRIVATE_TAG, Tags};
 use folklore_protocol::LessonDraft;
 use folklore_scope::personal::{PERSONAL_TAG, is_personal};
 use folklore_workspace::{Project, notes};
-
-/// Marks a lesson or run that stays on its node. It is stored in signed lessons, so its spelling is fixed.
-pub const PRIVATE_TAG: &str = "origin:private";
-/// The only sign of a personal note that earlier releases stored.
-const PERSONAL_FILE_TAG: &str = "from:CLAUDE.local.md";
 
 /// Where a lesson or a run came from.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,5 +1,6 @@
 //! Finds the private values that a stored lesson still contains, for `doctor --secrets` and for holding the lesson.
 
+use folklore_fixes::tags::TRACKED_TAG;
 use folklore_protocol::{Evidence, LessonDraft};
 use folklore_store::lesson_class::Classified;
 
@@ -10,10 +11,6 @@ use super::{
     span::{PrivacyReason, Span},
     tool_form::has_form_of_tool,
 };
-
-/// Marks a lesson that keeps a doubtful value on purpose: its project's tracked source has the value, its bank removes
-/// only secrets, a person has approved it, or it is a word or a tool's name that only stands where a password would.
-pub(super) const TRACKED_TAG: &str = "tracked-value";
 
 /// Whether rules, a model or an agent made a lesson. What a person taught or imported was meant to be shared as it is.
 pub fn is_automatic(evidence: &Evidence) -> bool {

@@ -3,6 +3,7 @@
 pub(crate) mod answers;
 mod constants;
 mod failed_login;
+mod labels;
 pub(crate) mod notes;
 pub(crate) mod recent;
 mod tracked;

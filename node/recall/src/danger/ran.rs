@@ -2,15 +2,16 @@
 
 use std::{collections::VecDeque, sync::LazyLock};
 
-use folklore_fixes::{ToolKind, failure};
+use folklore_fixes::{
+    ToolKind, failure,
+    tags::{RISKY_COMMAND_TAG, RISKY_TAG},
+};
 use folklore_privacy::{is_function_word, pieces};
 use folklore_store::run::{Step, shorten};
 use regex::Regex;
 
-use super::{Danger, RISKY_TAG, recommended};
+use super::{Danger, recommended};
 
-/// Marks a lesson that describes a risky command of its author.
-pub(super) const TAG: &str = "risky-command";
 const MAX_COMMAND_BYTES: usize = 1_200;
 /// The words of a command that are tried as the cause of its danger.
 const MAX_WORDS: usize = 24;
@@ -73,7 +74,7 @@ fn stem(word: &str) -> String {
 
 /// The tags that hold a lesson. Earlier releases know only the second.
 pub fn tags() -> [String; 2] {
-    [TAG.into(), RISKY_TAG.into()]
+    [RISKY_COMMAND_TAG.into(), RISKY_TAG.into()]
 }
 
 /// Whether a lesson about a failure stands for a risky command. `steps` are the failure and what got past it.

@@ -3,7 +3,7 @@
 //! The store's [`nearest::shortlist`] decides which are near enough. The re-ranker plays no part, so sites that have
 //! equal records and know the agent's template select the same lessons.
 
-use folklore_fixes::tags::Tags;
+use folklore_fixes::tags::{ONE_SUBJECT_TAG, Tags};
 use folklore_protocol::LessonKind;
 use folklore_store::{
     catalogue::{Query, QueryOptions},
@@ -15,12 +15,7 @@ use folklore_store::{
 
 use super::{TextOrigin, phrases::Fired, similar::STRICT_FACTOR};
 use crate::{
-    Candidate, Seen, Selector,
-    audience::NEAREST_LESSONS,
-    compact,
-    kind_of_work::Fit,
-    tag_cache::CANDIDATES,
-    triggers::{self, ONE_SUBJECT_TAG},
+    Candidate, Seen, Selector, audience::NEAREST_LESSONS, compact, kind_of_work::Fit, tag_cache::CANDIDATES, triggers,
 };
 
 /// The size of a second search, if other agents' lessons filled the first.

@@ -6,11 +6,10 @@ use std::{
 };
 
 use folklore_api::ReportCounts;
-use folklore_fixes::tags::Tags;
+use folklore_fixes::tags::{STANDING, Tags};
 use folklore_protocol::{AuthorId, Lesson, LessonId, LessonKind};
 use folklore_scope::{PATHS_TAG, PLACED_TAG};
 use folklore_store::lesson_class::Classified;
-use folklore_workspace::notes::STANDING;
 
 use crate::relevance::is_mostly_irrelevant;
 

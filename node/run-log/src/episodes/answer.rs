@@ -7,7 +7,11 @@ use folklore_privacy::{CODING, Supplied};
 use folklore_protocol::{Evidence, LessonId, Verdict};
 use folklore_recall::triggers;
 use folklore_scope::StatedScope;
-use folklore_store::{learn::Draft, run::Run};
+use folklore_store::{
+    evidence_labels::{FROM_EARLIER_ERROR, FROM_LATER_STEP, FROM_RECURRING_ERROR, FROM_USER},
+    learn::Draft,
+    run::Run,
+};
 
 use super::{Episode, EpisodeState, Episodes, draft::draft};
 
@@ -145,10 +149,10 @@ impl Episodes {
         Evidence {
             attempts: episode.error.as_ref().map_or(1, |error| count(&error.id).max(1)),
             judged_by: match &episode.error {
-                None => "the user",
-                Some(error) if error.was_broken => "the error also occurred without the agent's changes",
-                Some(error) if error.is_unresolved => "the agent, about an error that recurred",
-                Some(_) => "a later step got past the error",
+                None => FROM_USER,
+                Some(error) if error.was_broken => FROM_EARLIER_ERROR,
+                Some(error) if error.is_unresolved => FROM_RECURRING_ERROR,
+                Some(_) => FROM_LATER_STEP,
             }
             .into(),
             agent: episode.agent.clone(),

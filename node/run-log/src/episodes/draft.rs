@@ -3,7 +3,7 @@
 use folklore_fixes::{
     dependencies,
     lesson_text::{FixCondition, RULE_CONDITION},
-    tags::{NEEDS_PREFIX, TEMPORARY},
+    tags::{NEEDS_PREFIX, TEMPORARY, UNVERIFIED_LINK_TAG},
 };
 use folklore_ingest::{add_expiry, links, sounds_temporary, title};
 use folklore_protocol::{LessonDraft, LessonKind, MAX_TAG_BYTES};
@@ -48,7 +48,7 @@ pub(super) fn draft(episode: &Episode, content: &str, mut tags: Vec<String>, now
     let error = episode.error.as_ref().filter(|error| error.line.len() >= MIN_QUOTE_BYTES);
     let content = error.map_or_else(|| content.to_owned(), |error| content.replace(&error.line, &error.exact.text));
     if links::has_unused(&content, episode.links.iter()) {
-        tags.push(links::UNVERIFIED_TAG.into());
+        tags.push(UNVERIFIED_LINK_TAG.into());
     }
     let title = title(&content);
     LessonDraft { kind, title, applies_when, not_when: String::new(), content, task, domain: "coding".into(), tags }

@@ -1,7 +1,8 @@
 //! Turns one file into a lesson, and checks that followers' agents would get it as it is written.
 
+use folklore_fixes::tags::RISKY_TAG;
 use folklore_protocol::{Lesson, LessonDraft, LessonKind, MAX_TITLE_BYTES};
-use folklore_recall::{BUDGET, Danger, RISKY_TAG, compact, danger_by_rules, triggers};
+use folklore_recall::{BUDGET, Danger, compact, danger_by_rules, triggers};
 use folklore_scope::{self as scope, PackageVersions};
 use folklore_store::redact::{Classes, fires};
 

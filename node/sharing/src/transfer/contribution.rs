@@ -2,7 +2,7 @@
 
 use std::io;
 
-use folklore_api::CONTRIBUTION_TAG;
+use folklore_fixes::tags::CONTRIBUTION_TAG;
 use folklore_protocol::{Claim, Lesson, LessonId, Record, RecordFields};
 
 use super::{

@@ -3,8 +3,7 @@
 
 use std::io;
 
-use folklore_api::CONTRIBUTION_TAG;
-use folklore_fixes::tags::Tags;
+use folklore_fixes::tags::{CONTRIBUTION_TAG, Tags};
 use folklore_protocol::{AuthorId, BankId, Claim, Incoming, Lesson, LessonId, Record};
 use folklore_scope::PLACED_TAG;
 

@@ -4,7 +4,10 @@ use folklore_api::{ClaimView, EvidenceView, MCP_AGENT, SHELL_AGENT};
 use folklore_privacy::RunKind;
 use folklore_protocol::{CREDIT_PREFIX, Outcome};
 use folklore_recall::{LessonAuthor, authorship::UNNAMED_MODEL};
-use folklore_store::example;
+use folklore_store::{
+    evidence_labels::{FROM_RECURRING_ERROR, FROM_USER},
+    example,
+};
 
 use crate::cli::words::{indent, with_lines};
 
@@ -79,10 +82,8 @@ fn judgement(EvidenceView { outcome, judged_by, induced_by, .. }: &EvidenceView)
         judge if *outcome != Outcome::Unknown => {
             format!("The outcome was judged by {}.", judge.strip_prefix("judged by ").unwrap_or(judge))
         }
-        "the user" => "It rests on what the user said.".to_owned(),
-        "the agent, about an error that recurred" => {
-            "It rests on the agent's word about an error that recurred.".to_owned()
-        }
+        FROM_USER => "It rests on what the user said.".to_owned(),
+        FROM_RECURRING_ERROR => "It rests on the agent's word about an error that recurred.".to_owned(),
         event if ["step ", "a later step ", "the error "].iter().any(|start| event.starts_with(start)) => {
             format!("Its evidence is that {}.", event.replace(", ", " and "))
         }
@@ -93,7 +94,7 @@ fn judgement(EvidenceView { outcome, judged_by, induced_by, .. }: &EvidenceView)
 #[cfg(test)]
 mod tests {
     use folklore_formats::IMPORTED;
-    use folklore_recall::FROM_CORRECTION;
+    use folklore_store::evidence_labels::FROM_CORRECTION;
 
     use super::*;
 

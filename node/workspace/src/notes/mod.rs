@@ -6,25 +6,20 @@ pub(crate) mod origin;
 
 use std::path::Path;
 
+use folklore_fixes::tags::{NOTE_FILE_PREFIX, NOTE_NAME_PREFIX};
 use folklore_formats::markdown;
 
 // These are stored in signed lessons, so their spelling is fixed.
-/// Followed by a hash of the file's path, which is relative for a file in its project.
-const FILE_PREFIX: &str = "note:";
-/// Followed by the file's name, after `*/` for the instructions of a project's subfolder.
-pub const NAME_PREFIX: &str = "from:";
-/// Marks a note that holds for every task in its project.
-pub const STANDING: &str = "standing";
 
 /// The tag of the file at the canonical path `real`, which may be in the checkout at `root`.
 fn file_tag(real: &Path, root: Option<&Path>) -> String {
     let path = root.and_then(|root| real.strip_prefix(root).ok()).unwrap_or(real);
-    hashed(FILE_PREFIX, &path.to_string_lossy().replace('\\', "/"))
+    hashed(NOTE_FILE_PREFIX, &path.to_string_lossy().replace('\\', "/"))
 }
 
 /// The tag of the instruction files of this name in any subfolder.
 fn nested_tag(name: &str) -> String {
-    format!("{NAME_PREFIX}*/{name}")
+    format!("{NOTE_NAME_PREFIX}*/{name}")
 }
 
 /// Whether a file is read as a note, given the format that the user insists on.
@@ -38,7 +33,7 @@ pub fn is_note_file(path: &Path, format: Option<&str>) -> bool {
 
 /// Whether a lesson with these tags comes from a note.
 pub fn is_note(tags: &[String]) -> bool {
-    tags.iter().any(|tag| tag.starts_with(FILE_PREFIX))
+    tags.iter().any(|tag| tag.starts_with(NOTE_FILE_PREFIX))
 }
 
 fn hashed(prefix: &str, text: &str) -> String {

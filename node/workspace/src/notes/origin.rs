@@ -7,13 +7,14 @@ use std::{
 
 use clap::ValueEnum;
 use folklore_api::NoteOrigin;
+use folklore_fixes::tags::{NOTE_FILE_PREFIX, NOTE_NAME_PREFIX};
 use folklore_formats::{
     file_name,
     markdown::{CLIENT_DIRS, INSTRUCTION_FILES},
 };
 use folklore_os::dirs::{self, canonicalize};
 
-use super::{FILE_PREFIX, NAME_PREFIX, file_tag, hashed, nested_tag, slug};
+use super::{file_tag, hashed, nested_tag, slug};
 use crate::{
     coding_agents::{Agent, user_dir},
     project::Project,
@@ -27,7 +28,7 @@ pub fn note_origin(path: &Path) -> NoteOrigin {
     let is_instruction = INSTRUCTION_FILES.iter().any(|known| name.eq_ignore_ascii_case(known));
     let mut origin = NoteOrigin {
         file: vec![file_tag(&real, None)],
-        name: format!("{NAME_PREFIX}{}", file_name(&real)),
+        name: format!("{NOTE_NAME_PREFIX}{}", file_name(&real)),
         personal: name == "CLAUDE.local.md",
         ..NoteOrigin::default()
     };
@@ -75,7 +76,7 @@ fn in_project(origin: NoteOrigin, project: &Project) -> NoteOrigin {
 /// Identifies the file without its project's tag, which a public bank does not get.
 pub fn hide_project(origin: &mut NoteOrigin) {
     if origin.file.len() > 1 {
-        origin.file = vec![hashed(FILE_PREFIX, &origin.file.join(" "))];
+        origin.file = vec![hashed(NOTE_FILE_PREFIX, &origin.file.join(" "))];
     }
 }
 

@@ -2,19 +2,19 @@
 
 use std::collections::BTreeSet;
 
-use folklore_fixes::{Analysis, tags::TEMPORARY};
+use folklore_fixes::{
+    Analysis,
+    tags::{GUESS_TAG, ONE_SUBJECT_TAG, PAST_CASES_TAG, PRIVATE_TAG, SAFETY_TAG, TEMPORARY},
+};
 use folklore_ingest::{Ingest, ProjectLesson, title};
 use folklore_model_jobs::Transcript;
-use folklore_privacy::{Caller, RunPolicy, Supplied, readers::PRIVATE_TAG};
+use folklore_privacy::{Caller, RunPolicy, Supplied};
 use folklore_protocol::{Evidence, LessonId, LessonKind};
-use folklore_recall::{
-    FROM_CONVERSATION, FROM_CORRECTION, FROM_PAST_CASES, SAFETY_TAG,
-    compact::{GUESS_TAG, PAST_CASES_TAG},
-    reliance::FROM_VERDICT,
-    triggers::ONE_SUBJECT_TAG,
-};
 use folklore_run_log::Inquiry;
-use folklore_store::lesson_class::LessonMark;
+use folklore_store::{
+    evidence_labels::{FROM_CONVERSATION, FROM_CORRECTION, FROM_PAST_CASES, FROM_VERDICT, FROM_WORK},
+    lesson_class::LessonMark,
+};
 
 use super::{Background, Committer, answers::answers_for};
 use crate::{
@@ -125,7 +125,7 @@ fn judged_by(ingest: &Ingest, input: &JobInput, note: &Note, earlier_versions: &
     {
         FROM_VERDICT
     } else {
-        "a reflection on the agent's work"
+        FROM_WORK
     }
 }
 

@@ -3,12 +3,11 @@
 use std::collections::BTreeSet;
 
 use folklore_api::ApiResult;
-use folklore_fixes::tags::{TEMPORARY, Tags};
+use folklore_fixes::tags::{SAFETY_TAG, TEMPORARY, Tags};
 use folklore_ingest::ProjectLesson;
 use folklore_model_jobs::tool_of;
 use folklore_protocol::{Lesson, LessonId, LessonKind, MAX_TAGS};
 use folklore_recall::{
-    SAFETY_TAG,
     kind_of_work::{tagged_tools, tool_tags},
     triggers,
 };

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use folklore_api::ApiResult;
+use folklore_fixes::tags::UNVERIFIED_LINK_TAG;
 use folklore_ingest::{Doubts, LinePosition, OmissionReason, Rewrite, lines, links};
 use folklore_protocol::{
     LessonId,
@@ -233,7 +234,7 @@ fn is_ordered(note: &Note, line: &str) -> bool {
 
 /// The tag that holds a lesson back if it has a link that no call has used.
 pub(super) fn unverified_tag(answer: &Answered, note: &Note) -> Option<String> {
-    links::has_unused(&note.words(), used_links(&answer.shown, note).iter()).then(|| links::UNVERIFIED_TAG.into())
+    links::has_unused(&note.words(), used_links(&answer.shown, note).iter()).then(|| UNVERIFIED_LINK_TAG.into())
 }
 
 /// The links of the job's own run. A list or a routine may also have those of the other runs, of the environment and of the existing

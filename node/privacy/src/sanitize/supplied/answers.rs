@@ -6,13 +6,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use folklore_fixes::tags::Tags;
+use folklore_fixes::tags::{TRACKED_TAG, Tags};
 use folklore_protocol::{LessonDraft, MAX_TAGS};
 use folklore_store::run::Step;
 
 use super::Supplied;
 use crate::sanitize::{
-    audit::TRACKED_TAG,
     labels::{Labels, answers_in},
     marker::{self, Fingerprint},
     names::{mentions_credential, mentions_login},

@@ -3,22 +3,17 @@
 use folklore_fixes::{
     causes_in,
     lesson_text::{FixAdvice, FixCondition},
-    tags::{ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX, TRIGGERS, Tags},
+    tags::{FIX_PREFIX, PROJECT_PREFIX, TRACKED_TAG, TRIGGERS, Tags},
 };
 use folklore_protocol::{
-    Evidence, LessonDraft, MAX_CONDITION_BYTES, MAX_CONTENT_BYTES, MAX_DOMAIN_BYTES, MAX_NAME_BYTES, MAX_TAG_BYTES,
-    MAX_TAGS, MAX_TASK_BYTES, MAX_TITLE_BYTES,
+    Evidence, LessonDraft, MAX_CONDITION_BYTES, MAX_CONTENT_BYTES, MAX_TAGS, MAX_TASK_BYTES, MAX_TITLE_BYTES,
     canonical::{Lines, normalise, shorten},
 };
-use folklore_scope::{environment::FALSE_EXPIRY_PREFIX, personal::SCOPE_PREFIX};
-use folklore_store::{
-    lesson_class::LessonMark,
-    phrases::{add_phrase, condition, phrases},
-};
+use folklore_store::phrases::{add_phrase, condition, phrases};
 
 use super::Supplied;
 use crate::sanitize::{
-    audit::{TRACKED_TAG, private_values_of},
+    audit::private_values_of,
     marker::{self, Fingerprint},
     names::mentions_credential,
     placeholder, reference, render,
@@ -79,19 +74,7 @@ impl Supplied {
         if self.allows_no_holes() && draft.content.contains(title.trim_end_matches('…')) {
             draft.title = title;
         }
-        withheld.count += all.withhold_from_label(&mut draft.domain, MAX_DOMAIN_BYTES);
-        withheld.count += all.withhold_from_label(&mut evidence.judged_by, MAX_NAME_BYTES);
-        withheld.count += all.withhold_from_label(&mut evidence.agent, MAX_NAME_BYTES);
-        // A tag is compared whole, so one with a placeholder would be useless.
-        let is_structural =
-            |tag: &str| [ERROR_PREFIX, FIX_PREFIX, PROJECT_PREFIX, SCOPE_PREFIX].iter().any(|it| tag.starts_with(it));
-        draft.tags.retain(|tag| {
-            is_structural(tag)
-                // These marks are plain words, which a run may also have as values.
-                || matches!(LessonMark::of_tag(tag), Some(LessonMark::PlaybookPart | LessonMark::Routine))
-                || tag.starts_with(FALSE_EXPIRY_PREFIX)
-                || all.withhold_from_label(&mut tag.clone(), MAX_TAG_BYTES) == 0
-        });
+        withheld.count += all.withhold_from_labels(draft, evidence);
         // The hash of the original fix would let a reader test guesses, and would differ with each user's value.
         let fix = reference::without_references(fix_clause(&draft.content)).into_owned();
         if fix != fix_before {
@@ -157,20 +140,8 @@ impl Supplied {
         spans
     }
 
-    /// Names of models and hashes look opaque, so a label loses only what is known or stated to be private.
-    fn withhold_from_label(&self, label: &mut String, limit: usize) -> u64 {
-        let mut spans = scan(label, Syntax::Prose, false);
-        spans.retain(|span| {
-            span.reason == PrivacyReason::Credential || marker::find(span.value(label)).next().is_some()
-        });
-        spans.extend(self.context.caller.repeated_in(label));
-        let mut withheld = Withheld::default();
-        self.replace(label, spans, limit, &mut withheld);
-        withheld.count
-    }
-
     /// Replaces `spans` and every repetition of a known value. A text that fitted `limit` still does.
-    fn replace(&self, text: &mut String, own: Vec<Span>, limit: usize, withheld: &mut Withheld) {
+    pub(super) fn replace(&self, text: &mut String, own: Vec<Span>, limit: usize, withheld: &mut Withheld) {
         let vocabulary = &self.context.caller.vocabulary;
         let labels = vocabulary.labels.find(text);
         let corrected = vocabulary.correction.find(text);

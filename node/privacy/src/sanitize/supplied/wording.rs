@@ -5,13 +5,12 @@
 
 use std::sync::Arc;
 
-use folklore_fixes::tags::Tags;
+use folklore_fixes::tags::{TRACKED_TAG, Tags};
 use folklore_protocol::LessonDraft;
 use folklore_store::run::Run;
 
 use super::Supplied;
 use crate::sanitize::{
-    audit::TRACKED_TAG,
     judgement::WordJudgement,
     marker::Fingerprint,
     names::{mentions_credential, mentions_login},

@@ -3,9 +3,9 @@
 use folklore_api::ApiResult;
 use folklore_privacy::is_automatic;
 use folklore_protocol::{BankId, LessonId, results::Finding};
-use folklore_recall::{Candidate, Recipients, reliance::FROM_VERDICT};
+use folklore_recall::{Candidate, Recipients};
 use folklore_run_log::{CaseSource, Inquiry};
-use folklore_store::{catalogue::RemoteHits, lesson_class::Classified};
+use folklore_store::{catalogue::RemoteHits, evidence_labels::FROM_VERDICT, lesson_class::Classified};
 
 use super::{Conversation, check::LIMITS};
 use crate::{

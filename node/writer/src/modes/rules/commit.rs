@@ -1,12 +1,10 @@
 //! What a rule has beyond any other lesson: its tags, its support, and its links to many runs.
 
 use folklore_api::ApiResult;
+use folklore_fixes::tags::{CORRECTED_TAG, DISAGREEMENT_TAG, MERGED_TAG, REVISED_IN_DISPUTE_TAG};
 use folklore_ingest::{ProjectLesson, Replaced, Role, SourceId, WaitingLesson};
 use folklore_protocol::{BankId, Evidence, LessonId, MAX_INJECTED, MAX_TAGS};
-use folklore_recall::{
-    CORRECTED_TAG, DISAGREEMENT_TAG, MERGED_TAG, PLAYBOOK_TRACK, REVISED_IN_DISPUTE_TAG, recovered_tag, relearned_tag,
-    restored_from, reversals_tag,
-};
+use folklore_recall::{PLAYBOOK_TRACK, recovered_tag, relearned_tag, restored_from, reversals_tag};
 use folklore_run_log::{CaseSource, Inquiry};
 use folklore_scope::Place;
 use folklore_store::lesson_class::LessonMark;
