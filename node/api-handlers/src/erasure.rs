@@ -252,7 +252,7 @@ fn describe(services: &Services, found: &Found) -> ApiResult<Vec<TextHolder>> {
     for (id, task) in found.runs.cases.values() {
         holders.push(holder("case", id.to_string(), task));
     }
-    let lessons: BTreeSet<LessonId> = &found.lessons | &services.history.examples_from(&found.runs);
+    let lessons: BTreeSet<LessonId> = &found.lessons | &services.history.examples_from(&found.runs)?;
     for id in lessons {
         if let Some(lesson) = services.banks.catalogue.lesson(&id)? {
             let id = id.to_string();

@@ -22,6 +22,14 @@ use super::{
 /// Keeps an entry of the journal within a setting.
 const CHANGES_PER_ENTRY: usize = 256;
 
+/// What has become of this node's latest withdrawal of a lesson.
+#[derive(PartialEq, Eq)]
+enum OwnWithdrawal {
+    Never,
+    InForce,
+    TaughtAgain,
+}
+
 /// Signs the revisions of rules.
 pub struct Revisions<'a> {
     pub(crate) ingest: &'a Ingest,
@@ -97,13 +105,18 @@ impl Revisions<'_> {
                 Entry::Version { shard, .. } | Entry::Changes { shard, .. }
                     if self.ingest.check_may_write(shard).is_err() => {}
                 // An entry outlasts a signing that the disk has refused, and a person may then undo its version.
-                Entry::Version { shard, version, .. } if !is_parent(version) && self.has_withdrawn(shard, version) => {}
+                Entry::Version { shard, version, .. }
+                    if !is_parent(version) && self.own_withdrawal(shard, version)? == OwnWithdrawal::InForce => {}
                 Entry::Version { shard, version, parents } => finish_version(shard, *version, parents)?,
                 Entry::Changes { shard, revision } => {
-                    let mut revision = revision.clone();
-                    // Likewise, a person may have taught a withdrawn version again.
-                    revision.changes.retain(|change| !self.has_taught_again(shard, &change.version()));
-                    self.revise(shard, revision, Vec::new())?;
+                    let mut changes = Vec::new();
+                    for change in &revision.changes {
+                        // Likewise, a person may have taught a withdrawn version again.
+                        if self.own_withdrawal(shard, &change.version())? != OwnWithdrawal::TaughtAgain {
+                            changes.push(change.clone());
+                        }
+                    }
+                    self.revise(shard, Revision { changes, ..revision.clone() }, Vec::new())?;
                 }
             }
         }
@@ -111,19 +124,16 @@ impl Revisions<'_> {
         Ok(())
     }
 
-    /// Whether this node has withdrawn a lesson, and has not taught it since.
-    fn has_withdrawn(&self, shard: &BankId, id: &LessonId) -> bool {
-        let records = self.ingest.catalogue.claims(shard, id).unwrap_or_default();
-        let own = records.iter().filter(|it| it.author() == self.ingest.author()).map(|it| it.claim());
-        own.rev().take_while(|claim| claim.body().is_none()).any(|claim| matches!(claim, Claim::Withdrawn { .. }))
-    }
-
-    /// Whether this node has taught a lesson since it last withdrew it.
-    fn has_taught_again(&self, shard: &BankId, id: &LessonId) -> bool {
-        let records = self.ingest.catalogue.claims(shard, id).unwrap_or_default();
-        let own = Vec::from_iter(records.iter().filter(|it| it.author() == self.ingest.author()).map(|it| it.claim()));
-        let withdrawal = own.iter().rposition(|claim| matches!(claim, Claim::Withdrawn { .. }));
-        withdrawal.is_some_and(|at| own[at..].iter().any(|claim| claim.body().is_some()))
+    fn own_withdrawal(&self, shard: &BankId, id: &LessonId) -> ApiResult<OwnWithdrawal> {
+        let mut withdrawal = OwnWithdrawal::Never;
+        for record in self.ingest.own_claims(shard, id)? {
+            if matches!(record.claim(), Claim::Withdrawn { .. }) {
+                withdrawal = OwnWithdrawal::InForce;
+            } else if record.claim().body().is_some() && withdrawal == OwnWithdrawal::InForce {
+                withdrawal = OwnWithdrawal::TaughtAgain;
+            }
+        }
+        Ok(withdrawal)
     }
 
     /// What [`Ingest::for_version`] needs to teach a lesson in place of `parents`, as a step of the open revision.

@@ -13,7 +13,7 @@ use folklore_api as api;
 use folklore_banks::Shards;
 use folklore_model_jobs::Completion;
 use folklore_privacy::{Redactions, Supplied, is_automatic};
-use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonDraft, LessonId};
+use folklore_protocol::{BankId, Claim, Evidence, Lesson, LessonDraft, LessonId, Record};
 use folklore_scripts::routine;
 use folklore_store::{
     learn::Draft,
@@ -70,6 +70,13 @@ impl Ingest {
     /// Whether an import or its undo, rather than a person, withdrew a lesson.
     pub fn was_retracted(&self, bank: &BankId, lesson: &LessonId) -> bool {
         crate::relabel::was_retracted(self, bank, lesson)
+    }
+
+    /// This node's claims about a lesson, the oldest first.
+    pub(crate) fn own_claims(&self, shard: &BankId, lesson: &LessonId) -> Result<Vec<Record>> {
+        let mut records = self.catalogue.claims(shard, lesson)?;
+        records.retain(|record| record.author() == self.author());
+        Ok(records)
     }
 
     /// This node's lessons in a bank, by the runs that their evidence cites.

@@ -71,7 +71,7 @@ impl Plan {
         report: &mut ErasureReport,
     ) -> ApiResult<()> {
         let runs = &self.found.runs;
-        let examples = services.history.examples_from(runs);
+        let examples = services.history.examples_from(runs)?;
         let mut left = Vec::new();
         // A case must not be sent again between the erasure of its lesson and its own.
         let mut pooling = services.ingest.pooling().pause();

@@ -187,9 +187,12 @@ impl History {
     }
 
     /// The present and former examples of the selected runs.
-    pub(crate) fn examples_from(&self, selection: &Selection) -> BTreeSet<LessonId> {
-        let banks = selection.by_bank().into_iter();
-        banks.flat_map(|(bank, part)| self.finder.ingest.examples().of_runs(&bank, &part.stored, &part.runs)).collect()
+    pub(crate) fn examples_from(&self, selection: &Selection) -> ApiResult<BTreeSet<LessonId>> {
+        let mut examples = BTreeSet::new();
+        for (bank, part) in selection.by_bank() {
+            examples.extend(self.finder.ingest.examples().of_runs(&bank, &part.stored, &part.runs)?);
+        }
+        Ok(examples)
     }
 
     /// Returns a warning for each copy that remains. Runs go after what only they lead to, so that an

@@ -15,8 +15,8 @@ const ANY_ANSWER: &str = "answer";
 
 impl Examples<'_> {
     /// The present and former examples of `runs`. `stored` has the storage keys of those that have one.
-    pub fn of_runs(&self, bank: &BankId, stored: &[RunDigest], runs: &[&Run]) -> BTreeSet<LessonId> {
-        &self.examples_in_ledger(stored) | &self.examples_of_lost_grades(bank, stored, runs)
+    pub fn of_runs(&self, bank: &BankId, stored: &[RunDigest], runs: &[&Run]) -> Result<BTreeSet<LessonId>> {
+        Ok(&self.examples_in_ledger(stored) | &self.examples_of_lost_grades(bank, stored, runs)?)
     }
 
     /// Erases [those examples](Self::of_runs) at every site, unless another run or a table supports them.
@@ -26,7 +26,7 @@ impl Examples<'_> {
             self.of_run(run).counts().for_each(|(id, source)| change.release(&id, source));
             change.settings.extend(self.cleared(run));
         }
-        let lost = self.examples_of_lost_grades(bank, stored, runs);
+        let lost = self.examples_of_lost_grades(bank, stored, runs)?;
         lost.iter().for_each(|id| change.release_all_runs(id));
         self.examples_in_ledger(stored).union(&lost).for_each(|id| change.erase_if_unsupported(id));
         change.commit(None)
@@ -43,17 +43,22 @@ impl Examples<'_> {
 
     /// After a restore, peers return this node's later claims, but not the ledger entries that tie them to runs.
     /// Finds this node's answers to the situations of `runs` for which no other stored run accounts.
-    fn examples_of_lost_grades(&self, bank: &BankId, stored: &[RunDigest], runs: &[&Run]) -> BTreeSet<LessonId> {
+    fn examples_of_lost_grades(
+        &self,
+        bank: &BankId,
+        stored: &[RunDigest],
+        runs: &[&Run],
+    ) -> Result<BTreeSet<LessonId>> {
         let mut examples = BTreeSet::new();
         if self.ingest.store.seq_floor() == 0 {
-            return examples;
+            return Ok(examples);
         }
         let shards = Shards::of(&self.ingest.store, bank);
         for key in runs.iter().flat_map(|run| self.situation_keys(bank, run)) {
             let shard = shards.ids()[key.shard(shards.ids().len())];
             for (version, assessment) in self.ingest.catalogue.example_versions(&shard, key) {
                 if assessment.standing.authors.contains(&self.ingest.author())
-                    && self.has_claim_from_before_restore(&shard, &version.lesson.id())
+                    && self.has_claim_from_before_restore(&shard, &version.lesson.id())?
                 {
                     examples.insert(version.lesson.id());
                 }
@@ -65,14 +70,12 @@ impl Examples<'_> {
                 examples.remove(&id);
             }
         }
-        examples
+        Ok(examples)
     }
 
-    fn has_claim_from_before_restore(&self, shard: &BankId, example: &LessonId) -> bool {
-        let records = self.ingest.catalogue.claims(shard, example).unwrap_or_default();
-        records
-            .iter()
-            .any(|record| record.author() == self.ingest.author() && record.seq() < self.ingest.store.seq_floor())
+    fn has_claim_from_before_restore(&self, shard: &BankId, example: &LessonId) -> Result<bool> {
+        let records = self.ingest.own_claims(shard, example)?;
+        Ok(records.iter().any(|record| record.seq() < self.ingest.store.seq_floor()))
     }
 
     /// The situations for which any grade of the run could have made an example.

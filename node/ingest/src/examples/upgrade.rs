@@ -139,7 +139,7 @@ impl Examples<'_> {
         for (id, of_runs) in of_runs {
             let Some(account) = change.open(&id) else { continue };
             let before = account.own;
-            account.own = with_sources(before, of_runs, &self.old_claims(&account.shard, &id), &imports);
+            account.own = with_sources(before, of_runs, &self.old_claims(&account.shard, &id)?, &imports);
             let round = account.own.round;
             if account.own.support() > account.own.passes && account.total().round > round {
                 // Another site's pass may have raised the round in release 0.1.4. Only unspecified support ignores that.
@@ -151,18 +151,17 @@ impl Examples<'_> {
         change.commit(None)
     }
 
-    fn old_claims(&self, shard: &BankId, example: &LessonId) -> Vec<OldClaim> {
+    fn old_claims(&self, shard: &BankId, example: &LessonId) -> Result<Vec<OldClaim>> {
         let mut claims = Vec::new();
-        for record in self.ingest.catalogue.claims(shard, example).unwrap_or_default() {
+        for record in self.ingest.own_claims(shard, example)? {
             if let Claim::Taught { evidence, .. } = record.claim()
-                && record.author() == self.ingest.author()
                 && evidence.outcome == Outcome::Success
                 && evidence.judged_by.is_empty()
             {
                 claims.push(OldClaim { round: evidence.attempts, at_ms: record.fields().at_ms });
             }
         }
-        claims
+        Ok(claims)
     }
 
     fn rekeyed_answer(&self, shard: &BankId, digest: RunDigest) -> Option<RekeyedAnswer> {
