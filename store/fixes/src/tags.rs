@@ -106,6 +106,8 @@ pub const FOR_TOOL_PREFIX: &str = "for-tool:";
 pub const NOTE_FILE_PREFIX: &str = "note:";
 /// Followed by the name of a note's file, after `*/` for the instructions of a project's subfolder.
 pub const NOTE_NAME_PREFIX: &str = "from:";
+/// Followed by a hash of the text of an imported note.
+pub const WORDING_PREFIX: &str = "wording:";
 /// Followed by letters that set a rule apart from the lost one that it repeats.
 pub const RELEARNED_PREFIX: &str = "relearned:";
 /// Like [`RELEARNED_PREFIX`], for a rule that was written from the lost rule's runs, and not for a new grade.
@@ -116,7 +118,7 @@ pub const REVERSALS_PREFIX: &str = "reversals:";
 pub const COPY_PREFIX: &str = "restored:";
 
 /// All prefixes above.
-pub const PREFIXES: [&str; 16] = [
+pub const PREFIXES: [&str; 17] = [
     ERROR_PREFIX,
     FIX_PREFIX,
     PROJECT_PREFIX,
@@ -129,6 +131,7 @@ pub const PREFIXES: [&str; 16] = [
     FOR_TOOL_PREFIX,
     NOTE_FILE_PREFIX,
     NOTE_NAME_PREFIX,
+    WORDING_PREFIX,
     RELEARNED_PREFIX,
     RECOVERED_PREFIX,
     REVERSALS_PREFIX,

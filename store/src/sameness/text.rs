@@ -1,5 +1,6 @@
 //! The same text: lessons that differ only in their layout.
 
+use folklore_fixes::tags::WORDING_PREFIX;
 use folklore_protocol::{LessonDraft, canonical};
 
 /// Whether two lessons are equal apart from repeated spaces, blank lines, and each field's initial capital and final
@@ -18,7 +19,7 @@ pub fn text_hash(lesson: &LessonDraft) -> [u8; 32] {
 /// lesson that was edited after its import keeps the tag of its earlier content.
 pub fn wording_tag(content: &str) -> String {
     let text: String = content.split_whitespace().collect();
-    format!("wording:{}", &blake3::hash(text.as_bytes()).to_hex()[..16])
+    format!("{WORDING_PREFIX}{}", &blake3::hash(text.as_bytes()).to_hex()[..16])
 }
 
 fn texts(lesson: &LessonDraft) -> impl Iterator<Item = String> {
