@@ -9,7 +9,10 @@
 
 use crate::redact::{self, Classes, fires};
 use folklore_fixes::step::{PROMPT_ACTION, StepKind, StepStatus, message_action, message_words};
-use folklore_protocol::{Outcome, RunDigest, canonical};
+use folklore_protocol::{
+    Outcome, RunDigest,
+    canonical::{self, single_spaced},
+};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use unicode_normalization::UnicodeNormalization;
@@ -374,7 +377,7 @@ fn is_dropped(c: char) -> bool {
 /// [`clean`] text on one line of at most [`MAX_LINE_BYTES`], white space collapsed, cut with a visible `…`.
 #[must_use]
 pub fn one_line(text: &str) -> String {
-    let joined = clean(text).split_whitespace().collect::<Vec<_>>().join(" ");
+    let joined = single_spaced(&clean(text));
     shorten_unredacted(&joined, MAX_LINE_BYTES)
 }
 

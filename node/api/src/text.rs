@@ -1,4 +1,4 @@
-//! The marks of a block of lessons, which the daemon writes and its clients read, and the comparison of quoted text.
+//! The marks of a block of lessons, which the daemon writes and its clients read.
 
 use super::short_id;
 
@@ -14,9 +14,4 @@ pub fn add_remark(text: &mut String, id: &str, remark: &str) {
     let quoted = text[start..].split_inclusive('\n').take_while(|line| line.starts_with(QUOTE));
     let end = start + quoted.map(str::len).sum::<usize>();
     text.insert_str(end, &format!("{remark}\n"));
-}
-
-/// Replaces each run of white space by one space, since quotations are compared without regard to it.
-pub fn single_spaced(text: &str) -> String {
-    text.split_whitespace().collect::<Vec<_>>().join(" ")
 }

@@ -6,6 +6,7 @@
 //! items. Each line revises it, so only the last version of each title is imported.
 
 use super::{parts::first_sentence, prelude::*};
+use folklore_protocol::canonical::single_spaced;
 use folklore_store::run::one_line;
 use std::collections::BTreeMap;
 
@@ -97,7 +98,7 @@ impl Assembler for Sheets {
 
 fn plain(text: &str) -> String {
     let text = text.trim().trim_matches(|c: char| matches!(c, '(' | ')' | '.' | '"' | '\'' | '`'));
-    text.split_whitespace().collect::<Vec<_>>().join(" ").to_lowercase()
+    single_spaced(text).to_lowercase()
 }
 
 /// The items of a cheatsheet: title and content.

@@ -11,9 +11,9 @@ use super::{
     history::Mark,
     reply_form::{ReplyForm, first_action},
 };
-use folklore_api::single_spaced;
 use folklore_events::{PromptParts, errors, hash};
 use folklore_formats::turns::Reply;
+use folklore_protocol::canonical::single_spaced;
 
 /// A shorter text, or a single word, occurs in another prompt by chance.
 const MIN_QUOTE_BYTES: usize = 6;

@@ -8,6 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use folklore_protocol::canonical::single_spaced;
 use futures::StreamExt;
 use parking_lot::Mutex;
 use reqwest::{Client, ClientBuilder, Method, RequestBuilder, StatusCode, Url, redirect};
@@ -383,7 +384,7 @@ async fn send_once(
 pub(super) fn excerpt(bytes: &[u8]) -> String {
     let text = String::from_utf8_lossy(bytes);
     let visible: String = text.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
-    let line = visible.split_whitespace().collect::<Vec<_>>().join(" ");
+    let line = single_spaced(&visible);
     let clean = folklore_store::redact::redact(&line, folklore_store::redact::Classes::CREDENTIAL).text;
     clean.chars().take(MAX_EXCERPT_CHARS).collect()
 }

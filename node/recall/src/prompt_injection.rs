@@ -5,6 +5,7 @@
 
 use std::sync::LazyLock;
 
+use folklore_protocol::canonical::single_spaced;
 use regex::bytes::{Regex, RegexBuilder};
 
 /// Vocabulary for the patterns, which match the output of [`fold`].
@@ -96,5 +97,5 @@ fn fold(text: &str) -> String {
         _ => LOOK_ALIKES[0].chars().position(|other| other == c).map_or(Some(c), |at| LOOK_ALIKES[1].chars().nth(at)),
     };
     let text: String = text.to_lowercase().chars().filter_map(plain).collect();
-    text.split_whitespace().collect::<Vec<_>>().join(" ")
+    single_spaced(&text)
 }

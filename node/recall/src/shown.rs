@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use folklore_protocol::{Lesson, LessonDraft, LessonId};
+use folklore_protocol::{Lesson, LessonDraft, LessonId, canonical::single_spaced};
 use folklore_store::{
     lesson_class::Classified,
     memo::Memo,
@@ -35,7 +35,7 @@ pub fn redacted(lesson: &Lesson) -> LessonDraft {
 pub fn shown_text(lesson: &Lesson) -> String {
     let mut view = redacted(lesson);
     // The title of a lesson in plain text is the start of its content.
-    let words = view.content.split_whitespace().collect::<Vec<_>>().join(" ");
+    let words = single_spaced(&view.content);
     if !lesson.class().is_routine() && words.starts_with(view.title.trim_end_matches('…')) {
         view.title.clear();
     }

@@ -5,11 +5,12 @@ use folklore_api::{
     ApiResult, AskedPeers, AttemptView, AttemptsRequest, AttemptsResponse, ElsewhereView, RefineRequest,
     RefineResponse, Scope, TaskAttempts,
 };
+use folklore_protocol::canonical::single_spaced;
 
 use super::{
     Context,
     input::scopes,
-    words::{count, len, one_line, short_id, short_node, table},
+    words::{count, len, short_id, short_node, table},
 };
 
 /// Characters of a judge's reason shown in text output.
@@ -99,7 +100,7 @@ fn shown_id(run: &AttemptView) -> &str {
 /// The judge's reason on one line.
 fn said(run: &AttemptView) -> Option<String> {
     let (reason, judge) = (run.reason.as_deref()?, run.judged_by.as_deref().unwrap_or("its judge"));
-    let mut line = one_line(reason);
+    let mut line = single_spaced(reason);
     if let Some((end, _)) = line.char_indices().nth(SHOWN_REASON_CHARS) {
         line.truncate(end);
         line.push('…');

@@ -95,6 +95,7 @@ use clap::{ArgAction, ArgMatches, Args, CommandFactory, FromArgMatches, Parser, 
 use folklore_api::{ApiError, ApiResult, ErrorBody, ErrorCode, version};
 use folklore_client::{self as client, Client, Remote, lifeline, outdated};
 use folklore_config::Home;
+use folklore_protocol::canonical::single_spaced;
 use folklore_scope::Environment;
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use serde::{Serialize, de::DeserializeOwned};
@@ -635,7 +636,7 @@ fn report(error: &ApiError, context: &mut Context) -> u8 {
         // Errors always serialise, and `Output::finish` reports write failures.
         let _ = context.out.json(&ErrorBody { error: error.clone() });
     }
-    context.out.note(&format!("folklore: {}", words::one_line(&error.message)));
+    context.out.note(&format!("folklore: {}", single_spaced(&error.message)));
     error.code.exit_code()
 }
 
@@ -653,7 +654,7 @@ fn usage(error: &clap::Error, args: &[OsString], context: &mut Context) -> u8 {
     if args.iter().any(|arg| arg == "--json") {
         // clap lists missing arguments between the first line and the usage.
         let said = text.split("\n\nUsage:").next().unwrap_or_default().trim_start_matches("error: ");
-        let _ = context.out.json(&ErrorBody { error: ApiError::bad_request(words::one_line(said)) });
+        let _ = context.out.json(&ErrorBody { error: ApiError::bad_request(single_spaced(said)) });
     }
     context.out.note(text.trim_end());
     EXIT_USAGE

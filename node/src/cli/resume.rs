@@ -2,10 +2,11 @@
 
 use clap::Args;
 use folklore_api::{ApiResult, DEFAULT_K, ResumeRequest, ResumeResponse, StepView};
+use folklore_protocol::canonical::single_spaced;
 
 use super::{
     Context, recall,
-    words::{count, indent, len, one_line},
+    words::{count, indent, len},
 };
 
 const UNCERTAIN_ADVICE: &str = "uncertain steps may have taken effect: check before repeating one, and list its \
@@ -31,7 +32,7 @@ pub(super) async fn run(args: ResumeArgs, context: &mut Context) -> ApiResult<u8
 
 fn shown(run: &ResumeResponse) -> String {
     let mut lines =
-        vec![format!("{}\ntask   {}\nstate  {}\nnext   {}", run.run, one_line(&run.task), run.state, run.next)];
+        vec![format!("{}\ntask   {}\nstate  {}\nnext   {}", run.run, single_spaced(&run.task), run.state, run.next)];
     if let Some(branch) = &run.branch {
         lines.push(format!("branch of a run of {}, taken over after step {}", branch.from, branch.steps));
     }

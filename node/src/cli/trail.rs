@@ -4,8 +4,9 @@ use folklore_api::{
     Author, GradedRuns, LessonOrigin, LessonRanking, LessonTrail, RankedLesson, RunSummary, SiteResults,
 };
 use folklore_event_handlers::gateway_run_name;
+use folklore_protocol::canonical::single_spaced;
 
-use super::words::{author, count, fields, indent, len, one_line, short_id, short_node, table, with_lines};
+use super::words::{author, count, fields, indent, len, short_id, short_node, table, with_lines};
 
 /// The runs behind a lesson that `show` lists.
 const MAX_RUNS: usize = 3;
@@ -63,7 +64,7 @@ fn ranked_row(lesson: &RankedLesson) -> Vec<String> {
         pass_rate(lesson.with) + period,
         pass_rate(lesson.without) + period,
         finding(&lesson.finding, lesson.stopped).to_owned(),
-        one_line(&lesson.title),
+        single_spaced(&lesson.title),
     ]
 }
 
@@ -90,7 +91,7 @@ fn run_line(run: &RunSummary) -> String {
     let stored_name = if run.name.is_empty() { &run.id } else { &run.name };
     let name = gateway_run_name(run).unwrap_or(stored_name);
     let outcome = run.outcome.map_or_else(|| "active".to_owned(), |outcome| format!("outcome {outcome}"));
-    one_line(&format!("{name} ({outcome}): {}", run.task))
+    single_spaced(&format!("{name} ({outcome}): {}", run.task))
 }
 
 fn arrival(origin: &LessonOrigin) -> String {

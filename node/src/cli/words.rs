@@ -1,6 +1,7 @@
 //! Formatting helpers for text output.
 
 use folklore_api::{Author, BankLabel, Redacted, Replaced, Standing, TimeMs, WriterKind};
+use folklore_protocol::canonical::single_spaced;
 
 /// Characters of a lesson id in a list: 7 are the same for all, 13 remain to tell a million apart.
 const SHORT_LESSON_ID: usize = 20;
@@ -70,7 +71,9 @@ pub(super) fn author(author: &Author) -> String {
     match &author.name {
         _ if author.own => "this node".to_owned(),
         // A member chooses its own name.
-        Some(name) if !["you", "this node"].contains(&one_line(name).to_lowercase().as_str()) => one_line(name),
+        Some(name) if !["you", "this node"].contains(&single_spaced(name).to_lowercase().as_str()) => {
+            single_spaced(name)
+        }
         _ => short_node(&author.node),
     }
 }
@@ -127,11 +130,6 @@ pub(super) fn standing(s: &Standing) -> String {
 /// A hold takes the place of the standing, because agents do not get a held lesson, however trusted it is.
 pub(super) fn state(reputation: &Standing, held: Option<&str>) -> String {
     held.map_or_else(|| standing(reputation), |danger| format!("pending review: it {danger}; see 'folklore review'"))
-}
-
-/// Collapses white space.
-pub(super) fn one_line(text: &str) -> String {
-    text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 /// Appends each of `lines` to `text`, on a line of its own.

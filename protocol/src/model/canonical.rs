@@ -205,6 +205,11 @@ pub fn is_invisible(c: char) -> bool {
             | '\u{1bca0}'..='\u{1bca3}' | '\u{1d173}'..='\u{1d17a}' | '\u{e0000}'..='\u{e0fff}')
 }
 
+/// Trims `text`, and replaces each run of white space in it by one space. Stored keys are hashes of the result.
+pub fn single_spaced(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
 /// Truncates `text` to `limit` bytes at a character boundary, ending with `…`. Use it only for locally generated text:
 /// oversized input must be rejected instead.
 pub fn shorten(text: &str, limit: usize) -> String {

@@ -12,7 +12,7 @@ use std::{
 };
 
 use folklore_fixes::tags::{TRIGGERS, Tags};
-use folklore_protocol::{History, LessonDraft};
+use folklore_protocol::{History, LessonDraft, canonical::single_spaced};
 
 use crate::{
     example::SituationKey,
@@ -103,7 +103,7 @@ pub(super) fn fold_case_and_spacing(text: &str) -> String {
     if text.bytes().all(|byte| matches!(byte, b' '..=b'~')) && !text.contains("  ") {
         return text.to_ascii_lowercase();
     }
-    text.split_whitespace().collect::<Vec<_>>().join(" ").to_lowercase()
+    single_spaced(text).to_lowercase()
 }
 
 /// Whether a lesson is the fix for one specific error. The word "recovery" alone may be a user's own tag.

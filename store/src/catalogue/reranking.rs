@@ -14,7 +14,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use folklore_protocol::{Lesson, LessonId};
+use folklore_protocol::{Lesson, LessonId, canonical::single_spaced};
 
 use self::queue::Queue;
 pub(super) use self::wakeups::{Waiter, Wakeups};
@@ -175,7 +175,7 @@ pub(super) fn embed_lesson(model: &dyn Embedder, lesson: &Lesson) -> Result<Vect
 /// What the model reads of a lesson. A field is left out if a later one begins with it.
 fn document(lesson: &Lesson) -> String {
     let fields = [&lesson.title, &lesson.applies_when, &lesson.task, &lesson.content];
-    let words = fields.map(|field| field.split_whitespace().collect::<Vec<_>>().join(" "));
+    let words = fields.map(|field| single_spaced(field));
     let is_repeated = |at: usize| words[at + 1..].iter().any(|later| later.starts_with(&words[at]));
     let kept: Vec<&str> = (0..fields.len()).filter(|at| !is_repeated(*at)).map(|at| fields[at].as_str()).collect();
     kept.join("\n")

@@ -4,7 +4,7 @@ use folklore_fixes::{
     failure,
     step::{StepKind, message_action},
 };
-use folklore_protocol::LessonDraft;
+use folklore_protocol::{LessonDraft, canonical::single_spaced};
 use serde::de::IgnoredAny;
 
 use super::{
@@ -156,7 +156,7 @@ impl Situation {
 
     /// Identifies the situation. Keys are stored, so this must never change.
     pub fn key(&self) -> SituationKey {
-        let fold = |text: &String| text.split_whitespace().collect::<Vec<_>>().join(" ").to_lowercase();
+        let fold = |text: &String| single_spaced(text).to_lowercase();
         let lines: Vec<String> = self.actions.iter().chain([&self.prompt]).map(fold).chain(self.hidden.tag()).collect();
         SituationKey(hash(&lines.join("\n")))
     }

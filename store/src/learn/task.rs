@@ -3,6 +3,8 @@
 //! Removes instance-specific names, numbers and dates on a best-effort basis. This improves recall and is not a privacy
 //! measure: redaction removes secrets.
 
+use folklore_protocol::canonical::single_spaced;
+
 use crate::run::{Run, shorten};
 use std::borrow::Cow;
 
@@ -104,7 +106,7 @@ fn words(text: &str) -> String {
 
 /// An instruction to play a customer becomes a description of that customer, without ids, names and dates.
 fn third_person(task: &str) -> String {
-    let joined = task.split_whitespace().collect::<Vec<_>>().join(" ");
+    let joined = single_spaced(task);
     let joined = without_id_remarks(&joined);
     let played = ["You ", "Your name is ", "Your user id "];
     let is_role = played.iter().any(|start| joined.starts_with(start));

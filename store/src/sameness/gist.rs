@@ -18,7 +18,7 @@ use std::{
     sync::OnceLock,
 };
 
-use folklore_protocol::{LessonDraft, LessonKind};
+use folklore_protocol::{LessonDraft, LessonKind, canonical::single_spaced};
 use rust_stemmers::{Algorithm, Stemmer};
 
 /// Words per shingle (a window of consecutive words).
@@ -395,10 +395,8 @@ impl Gist {
 /// Stricter than [`Gist::same`], because this node signs `held` in place of `ours` and a peer may have written it.
 #[must_use]
 pub fn adds_nothing(held: &LessonDraft, ours: &LessonDraft) -> bool {
-    let texts = |l: &LessonDraft| {
-        [&l.title, &l.content, &l.task, &l.applies_when, &l.not_when]
-            .map(|text| text.split_whitespace().collect::<Vec<_>>().join(" "))
-    };
+    let texts =
+        |l: &LessonDraft| [&l.title, &l.content, &l.task, &l.applies_when, &l.not_when].map(|text| single_spaced(text));
     held.kind == ours.kind
         && held.domain == ours.domain
         && held.tags.iter().all(|tag| ours.tags.contains(tag))

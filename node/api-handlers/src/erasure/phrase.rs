@@ -6,8 +6,9 @@ use std::{
     sync::LazyLock,
 };
 
-use folklore_api::{ApiError, ApiResult, single_spaced};
+use folklore_api::{ApiError, ApiResult};
 use folklore_privacy::RecentValues;
+use folklore_protocol::canonical::single_spaced;
 use folklore_sharing::Fingerprint;
 use folklore_store::phrases::fold;
 use regex::Regex;

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use folklore_api::{ApiResult, single_spaced};
+use folklore_api::ApiResult;
 use folklore_fixes::tags::Tags;
 use folklore_privacy::public;
-use folklore_protocol::{Claim, Lesson, LessonId};
+use folklore_protocol::{Claim, Lesson, LessonId, canonical::single_spaced};
 use folklore_recall::triggers;
 use folklore_store::{sameness::Advice, storage::bank::BankInfo};
 

@@ -2,6 +2,7 @@
 
 use std::sync::LazyLock;
 
+use folklore_protocol::canonical::single_spaced;
 use folklore_store::{
     phrases::{comparable, has_words},
     redact::{Classes, redact},
@@ -63,7 +64,7 @@ pub(super) fn declared(front: &FrontMatter) -> Vec<String> {
         }
     }
     let tidy = |phrase: &String| {
-        let words = Vec::from_iter(phrase.split_whitespace()).join(" ").replace('"', "'");
+        let words = single_spaced(phrase).replace('"', "'");
         words.trim_end_matches([',', '.', '?', '!', '…', ' ']).to_owned()
     };
     let mut phrases: Vec<String> = Vec::new();

@@ -6,6 +6,7 @@ use std::{
     sync::Arc,
 };
 
+use folklore_protocol::canonical::single_spaced;
 use folklore_store::run::RunStatus;
 
 use super::{
@@ -126,7 +127,6 @@ pub(super) fn read(mut grid: Grid, columns: &Columns, purpose: Purpose) -> Resul
 ///
 /// Line breaks matter in code and prose. So the answer must recur, in a table whose right answers are mostly labels.
 fn unwrap_labels(cases: &mut [CaseRow]) {
-    let one_line = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
     let is_wrapped = |text: &str| text.trim().contains(['\n', '\r']) && !text.contains(['{', '[', '`']);
     let answers = || cases.iter().filter_map(CaseRow::right_answer);
     if !answers().any(is_wrapped) {
@@ -137,13 +137,13 @@ fn unwrap_labels(cases: &mut [CaseRow]) {
     }
     let mut counts: HashMap<String, usize> = HashMap::new();
     for answer in answers() {
-        *counts.entry(one_line(answer)).or_default() += 1;
+        *counts.entry(single_spaced(answer)).or_default() += 1;
     }
     counts.retain(|label, count| *count > 1 && is_comparable_answer(label));
     for case in cases {
         for text in [&mut case.answer, &mut case.expected].into_iter().flatten() {
-            if is_wrapped(text) && counts.contains_key(&one_line(text)) {
-                *text = one_line(text);
+            if is_wrapped(text) && counts.contains_key(&single_spaced(text)) {
+                *text = single_spaced(text);
             }
         }
         if let (RunStatus::Unknown, Some(answer), Some(expected)) = (case.status, &case.answer, &case.expected) {

@@ -1,8 +1,7 @@
 //! Verifies that a model's quotation occurs in the step that it names.
 
-use folklore_api::single_spaced;
 use folklore_models::chat::without_hashes;
-use folklore_protocol::canonical::shorten;
+use folklore_protocol::canonical::{shorten, single_spaced};
 use folklore_store::run::Run;
 
 use crate::render::QUOTE;

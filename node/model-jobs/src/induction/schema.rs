@@ -5,8 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use folklore_api::{Ask, single_spaced};
+use folklore_api::Ask;
 use folklore_models::chat::Schemas;
+use folklore_protocol::canonical::single_spaced;
 use folklore_store::run::Run;
 use serde_json::{Map, Value, json};
 

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use folklore_privacy::redacted;
-use folklore_protocol::MAX_TAG_BYTES;
+use folklore_protocol::{MAX_TAG_BYTES, canonical::single_spaced};
 use folklore_stats::short_hash;
 use folklore_store::example::agent::NAME_PREFIX;
 
@@ -40,7 +40,7 @@ pub enum BadName {
 
 impl AgentName {
     pub fn parse(text: &str) -> Result<Self, BadName> {
-        let name = Self(Vec::from_iter(text.split_whitespace()).join(" "));
+        let name = Self(single_spaced(text));
         if is_private(&name.0) {
             Err(BadName::Private)
         } else if name.0.is_empty() || name.0.len() > MAX_BYTES {

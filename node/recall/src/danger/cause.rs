@@ -3,6 +3,7 @@
 use std::sync::LazyLock;
 
 use folklore_privacy::{WordList, among};
+use folklore_protocol::canonical::single_spaced;
 use regex::Regex;
 
 use super::{
@@ -34,7 +35,7 @@ pub fn held_words(text: &str) -> Option<String> {
         it.is_whitespace() && !is_code
     });
     let words = narrowed(&Vec::from_iter(words), danger);
-    Some(Vec::from_iter(words.split_whitespace()).join(" "))
+    Some(single_spaced(&words))
 }
 
 /// Bisects for the end of the danger in `pieces`, and then for its start.

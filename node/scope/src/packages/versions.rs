@@ -1,5 +1,7 @@
 //! Each ecosystem's rules for names and version ranges.
 
+use folklore_protocol::canonical::single_spaced;
+
 const MAX_RANGE_BYTES: usize = 200;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -74,7 +76,7 @@ impl VersionRange {
         if text.len() > MAX_RANGE_BYTES {
             return Err(format!("a version range has at most {MAX_RANGE_BYTES} bytes"));
         }
-        let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
+        let text = single_spaced(text);
         if text.is_empty() || text == "*" {
             return Ok(Self::default());
         }

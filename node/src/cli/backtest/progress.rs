@@ -1,11 +1,9 @@
 //! Shows a backtest's progress on stderr: as a bar on a terminal, and otherwise as a few lines.
 
+use folklore_protocol::canonical::single_spaced;
 use indicatif::ProgressBar;
 
-use crate::{
-    backtest::Observer,
-    cli::{Context, words::one_line},
-};
+use crate::{backtest::Observer, cli::Context};
 
 /// Without a terminal, an activity gets a line when it starts, and after each of this many parts.
 const PARTS: usize = 4;
@@ -33,7 +31,7 @@ impl Observer for Progress<'_> {
     }
 
     fn warn(&mut self, warning: &str) {
-        self.note(&format!("folklore: warning: {}", one_line(warning)));
+        self.note(&format!("folklore: warning: {}", single_spaced(warning)));
     }
 
     fn progress(&mut self, activity: &str, done: usize, total: usize) {

@@ -1,11 +1,13 @@
 //! The plan and the report of a backtest, as text for a terminal.
 
+use folklore_protocol::canonical::single_spaced;
+
 use crate::{
     backtest::{
         Arm, Models, Plan, Pooling, Report, Verdict, Writer,
         wording::{count, grouped, percent, quoted},
     },
-    cli::words::{indent, one_line, table},
+    cli::words::{indent, table},
 };
 
 const WITH_MODEL: &str = "No model was called. To test rules, and how your model uses precedents, add --model NAME.";
@@ -44,10 +46,11 @@ pub(super) fn plan(plan: &Plan, models: &Models) -> String {
 pub(super) fn report(report: &Report, site_command: &str) -> String {
     let mut parts = Vec::from_iter(report.writer.as_ref().map(|writer| rules(report, writer)));
     parts.extend(report.pooling.as_ref().map(pooling));
-    parts.extend([figures(report), differences(report), one_line(&report.summary)]);
+    parts.extend([figures(report), differences(report), single_spaced(&report.summary)]);
     parts.retain(|part| !part.is_empty());
     if !report.warnings.is_empty() {
-        let lines: Vec<_> = report.warnings.iter().map(|warning| format!("Warning: {}", one_line(warning))).collect();
+        let lines: Vec<_> =
+            report.warnings.iter().map(|warning| format!("Warning: {}", single_spaced(warning))).collect();
         parts.push(lines.join("\n"));
     }
     if report.setup.model.is_none() {
@@ -85,7 +88,7 @@ fn rules(report: &Report, writer: &Writer) -> String {
         count(writer.calls as usize, "call"),
     );
     for rule in &report.rules {
-        let heading = one_line(&format!("{} ({})", rule.title, report.describe_use(rule)));
+        let heading = single_spaced(&format!("{} ({})", rule.title, report.describe_use(rule)));
         text += &format!("\n\n  {heading}\n{}", indent(&rule.text, "  | "));
     }
     text

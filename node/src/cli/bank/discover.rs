@@ -4,6 +4,7 @@ use clap::Args;
 use folklore_api::{ApiError, ApiResult, CommunityRequest, ErrorCode, MailboxList, MailboxRequest, MailboxStatus};
 use folklore_client::typed;
 use folklore_config::{Home, JoinedMailbox};
+use folklore_protocol::canonical::single_spaced;
 use folklore_scope::Ecosystem;
 use folklore_sharing::checked_location;
 use folklore_workspace::{NamedBanks, Project, remote};
@@ -11,7 +12,7 @@ use serde::Serialize;
 
 use crate::cli::{
     Context, installed, prompt, team,
-    words::{count, one_line, table},
+    words::{count, table},
 };
 
 const MAX_URL_BYTES: usize = 500;
@@ -69,7 +70,7 @@ pub(super) async fn run(args: DiscoverArgs, context: &mut Context) -> ApiResult<
             bank.problem.is_none() && prompt::confirm(context, &question)?
         };
         if is_chosen && bank.problem.is_none() {
-            bank.problem = bank.follow(context).await.err().map(|error| one_line(&error.message));
+            bank.problem = bank.follow(context).await.err().map(|error| single_spaced(&error.message));
         }
         if is_chosen && bank.problem.is_some() {
             code = ErrorCode::Failed.exit_code();
@@ -109,7 +110,7 @@ impl Discovery {
                     && (known.packages.is_empty() || known.packages.iter().any(|it| packages.contains(it)))
             };
             banks.push(FoundBank {
-                packages: packages.iter().map(|name| one_line(name)).collect(),
+                packages: packages.iter().map(|name| single_spaced(name)).collect(),
                 followed: followed.iter().any(applies_here),
                 url: shown,
                 lessons: None,
@@ -135,7 +136,7 @@ impl Discovery {
             let packages = count(self.not_installed.len() as u64, "package");
             lines.push(format!(
                 "Not installed, and so not checked: {packages}, such as {}.",
-                one_line(&first.join(", "))
+                single_spaced(&first.join(", "))
             ));
         }
         if self.banks.iter().any(|bank| !bank.followed && bank.problem.is_none()) {

@@ -9,16 +9,13 @@ use folklore_api::{
 use folklore_client::{Client, typed};
 use folklore_config::{Home, UpOptions};
 use folklore_os::dirs::canonicalize;
-use folklore_protocol::Keypair;
+use folklore_protocol::{Keypair, canonical::single_spaced};
 use folklore_sharing::BankFolder;
 use serde_json::{json, value::RawValue};
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
-use crate::cli::{
-    Context, team,
-    words::{count, one_line},
-};
+use crate::cli::{Context, team, words::count};
 
 const KEY_VARIABLE: &str = "FOLKLORE_CURATOR_KEY";
 
@@ -69,7 +66,7 @@ pub(super) async fn run(args: PublishArgs, context: &mut Context) -> ApiResult<u
     for path in &held {
         let warning =
             "this risky lesson is pending review at each follower until approved there, and the page omits it";
-        context.out.note(&one_line(&format!("{}:1: warning: {warning}", folder.join(path).display())));
+        context.out.note(&single_spaced(&format!("{}:1: warning: {warning}", folder.join(path).display())));
     }
     if check {
         let text = format!("{} can be published.", count(lessons, "lesson"));
@@ -90,7 +87,7 @@ pub(super) async fn run(args: PublishArgs, context: &mut Context) -> ApiResult<u
 pub(in crate::cli) fn read_folder(folder: &Path, action: &str, context: &mut Context) -> ApiResult<BankFolder> {
     BankFolder::read(folder).map_err(|mistakes| {
         for mistake in &mistakes {
-            context.out.note(&one_line(mistake));
+            context.out.note(&single_spaced(mistake));
         }
         ApiError::bad_request(format!("nothing was {action}, because of {}", count(mistakes.len() as u64, "mistake")))
     })

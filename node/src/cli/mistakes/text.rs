@@ -3,8 +3,9 @@
 use folklore_api::{
     Author, MistakeCounts, MistakeFix, MistakeInfo, MistakeState, MistakesReport, Question, ReportingSite,
 };
+use folklore_protocol::canonical::single_spaced;
 
-use crate::cli::words::{ago, author, count, indent, len, one_line, short_id, short_node, table};
+use crate::cli::words::{ago, author, count, indent, len, short_id, short_node, table};
 
 const NONE_KNOWN: &str =
     "No mistake is known. One is listed once the learning model has read a failed run or its feedback.";
@@ -46,7 +47,7 @@ pub(super) fn details(report: &MistakesReport) -> String {
         parts.push(sites_table(mistake, report));
         let runs = mistake.runs.iter().map(|it| {
             let remark = if it.had_fix { "had the fix" } else { "" };
-            vec![format!("folklore why {}", one_line(&it.run)), ago(Some(it.at)), remark.to_owned()]
+            vec![format!("folklore why {}", single_spaced(&it.run)), ago(Some(it.at)), remark.to_owned()]
         });
         if !mistake.runs.is_empty() {
             parts.extend(section("This site's runs that made it:", vec![table(runs)]));
@@ -78,12 +79,12 @@ fn heading(report: &MistakesReport) -> String {
     }
     let environment = report.environment.as_ref().map(|name| format!(" ({name})")).unwrap_or_default();
     let all = count(len(&report.mistakes), "mistake");
-    format!("{all} in {}{environment}: {}.", one_line(&report.bank.bank_name), states.join(", "))
+    format!("{all} in {}{environment}: {}.", single_spaced(&report.bank.bank_name), states.join(", "))
 }
 
 fn title(mistake: &MistakeInfo) -> String {
     match mistake.agent.as_ref().or(mistake.project.as_ref()) {
-        Some(owner) => format!("{} ({})", quoted(&mistake.name), one_line(owner)),
+        Some(owner) => format!("{} ({})", quoted(&mistake.name), single_spaced(owner)),
         None => quoted(&mistake.name),
     }
 }
@@ -170,11 +171,11 @@ fn sites_table(mistake: &MistakeInfo, report: &MistakesReport) -> String {
 }
 
 fn question(question: &Question) -> String {
-    let agent = question.agent.as_ref().map(|name| format!("{}, ", one_line(name))).unwrap_or_default();
+    let agent = question.agent.as_ref().map(|name| format!("{}, ", single_spaced(name))).unwrap_or_default();
     let mut lines = vec![format!("{} ({agent}{})", quoted(&question.text), ago(Some(question.asked_ms)))];
     for held in &question.held {
         lines.push(format!("  Pending your yes:\n{}", indent(&held.text, "  > ")));
-        lines.push(format!("  It is pending review because {}.", one_line(&held.reason)));
+        lines.push(format!("  It is pending review because {}.", single_spaced(&held.reason)));
     }
     let answers = if question.needs_words { "no|WORDS" } else { "yes|no|WORDS" };
     lines.push(format!("  To answer: folklore mistakes answer {} {answers}", question.id));
@@ -188,7 +189,7 @@ fn unused_feedback(report: &MistakesReport) -> Vec<String> {
             "{} ({}; folklore why {})",
             quoted(&unused.reason),
             ago(Some(unused.at)),
-            one_line(&unused.run)
+            single_spaced(&unused.run)
         ));
     }
     if report.unused_feedback.len() > LISTED_FEEDBACK {
@@ -202,7 +203,7 @@ fn undelivered(report: &MistakesReport) -> Vec<String> {
     for grade in report.undelivered.iter().take(LISTED_FEEDBACK) {
         let words = grade.correction.as_deref().map_or_else(|| "A grade".to_owned(), quoted);
         lines.push(format!("{words} for run {} (sent {})", quoted(&grade.run), ago(Some(grade.received))));
-        lines.push(format!("  {}: {}", grade.state.as_str(), one_line(&grade.detail)));
+        lines.push(format!("  {}: {}", grade.state.as_str(), single_spaced(&grade.detail)));
     }
     if report.undelivered.len() > LISTED_FEEDBACK {
         lines.push("--json lists more.".to_owned());
@@ -250,5 +251,5 @@ fn section(heading: &str, lines: Vec<String>) -> Option<String> {
 }
 
 fn quoted(text: &str) -> String {
-    format!("\"{}\"", one_line(text).replace('"', "'"))
+    format!("\"{}\"", single_spaced(text).replace('"', "'"))
 }

@@ -3,10 +3,11 @@
 use folklore_api::{ApiResult, RecentRuns, RecentRunsRequest};
 use folklore_client::typed;
 use folklore_event_handlers::gateway_run_name;
+use folklore_protocol::canonical::single_spaced;
 
 use crate::cli::{
     Context,
-    words::{count, len, one_line},
+    words::{count, len},
 };
 
 pub(super) async fn search(words: String, agent: Option<String>, context: &mut Context) -> ApiResult<u8> {
@@ -30,7 +31,7 @@ fn list(page: &RecentRuns) -> String {
         let stored_name = if run.name.is_empty() { &run.id } else { &run.name };
         let name = gateway_run_name(run).unwrap_or(stored_name);
         let outcome = run.outcome.map(|outcome| outcome.to_string()).unwrap_or_default();
-        lines.push(format!("{}  {outcome}  {}  {}", one_line(name), run.touched, one_line(&run.task)));
+        lines.push(format!("{}  {outcome}  {}  {}", single_spaced(name), run.touched, single_spaced(&run.task)));
         lines.extend(page.feedback.get(&run.id).into_iter().flatten().map(|line| format!("  {line}")));
     }
     let more = (page.total as u64).saturating_sub(len(&page.runs));

@@ -4,12 +4,13 @@ use std::path::Path;
 
 use folklore_api::{ApiError, ApiResult, LeftOutPart, PartAction, PartChange, SharePlaybookRequest, SharedPlaybook};
 use folklore_client::typed;
+use folklore_protocol::canonical::single_spaced;
 use serde::Serialize;
 
 use super::{TextFile, deliver, how_to_send, lesson_fields};
 use crate::cli::{
     Context, prompt, team,
-    words::{count, indent, len, one_line, short_id},
+    words::{count, indent, len, short_id},
 };
 
 const ROUTE: &str = "share/playbook";
@@ -34,7 +35,7 @@ pub(super) async fn run(
         context.out.note(&preview(&playbook));
     }
     for LeftOutPart { id, title, reason } in &playbook.left_out {
-        context.out.note(&one_line(&format!("Left out {} ({title}), because {reason}.", short_id(id))));
+        context.out.note(&single_spaced(&format!("Left out {} ({title}), because {reason}.", short_id(id))));
     }
     if !playbook.changes.is_empty() {
         let question = format!("Share {}?", count(len(&playbook.changes), "change"));

@@ -5,11 +5,12 @@ use folklore_api::{
     SourcedChange, Span, VersionStatus, WriterKind,
 };
 use folklore_client::{Client, typed};
+use folklore_protocol::canonical::single_spaced;
 use folklore_store::run::shorten;
 
 use crate::cli::{
     trail::site_name,
-    words::{count, fields, indent, one_line, short_hash, short_id, with_lines},
+    words::{count, fields, indent, short_hash, short_id, with_lines},
 };
 
 const VERSIONS: usize = 10;
@@ -49,7 +50,7 @@ pub(super) async fn section(client: &Client, lesson: &ShowResponse) -> ApiResult
 }
 
 fn entry(SourcedChange { change, sources, total_sources }: &SourcedChange) -> String {
-    let mut details = Vec::from_iter(change.reason.iter().map(|reason| format!("Reason: {}", one_line(reason))));
+    let mut details = Vec::from_iter(change.reason.iter().map(|reason| format!("Reason: {}", single_spaced(reason))));
     if let Some(base) = change.compared_with.as_ref().filter(|base| change.replaces != [base.as_str()]) {
         details.push(format!("Compared with {}:", short_id(base)));
     }
@@ -78,7 +79,7 @@ fn headline(RuleChange { id, kind, writing, replaces, restores, status, unapprov
         }
         RuleChangeKind::Removed => "removed".to_owned(),
     };
-    let model = writing.model.as_deref().map(|name| format!("the model {}", one_line(name)));
+    let model = writing.model.as_deref().map(|name| format!("the model {}", single_spaced(name)));
     let writer = match writing.writer {
         WriterKind::Person => "a person",
         WriterKind::Model => model.as_deref().unwrap_or("a model"),
@@ -98,13 +99,13 @@ fn headline(RuleChange { id, kind, writing, replaces, restores, status, unapprov
 }
 
 fn source(run: &SourceRun) -> String {
-    let brief = |text: Option<&str>| shorten(&one_line(text.unwrap_or_default()), MAX_ANSWER_BYTES);
+    let brief = |text: Option<&str>| shorten(&single_spaced(text.unwrap_or_default()), MAX_ANSWER_BYTES);
     let grade = fields(&[
         ("answered", &brief(run.answer.as_deref())),
         ("right answer", &brief(run.expected.as_deref())),
         ("correction", &run.corrections.join("\n")),
         ("reason", &brief(run.reason.as_deref())),
     ]);
-    let head = format!("run {} ({}): {}", short_hash(&run.id), run.outcome, one_line(&run.task));
+    let head = format!("run {} ({}): {}", short_hash(&run.id), run.outcome, single_spaced(&run.task));
     with_lines(head, grade.lines().map(|line| format!("  {line}")))
 }

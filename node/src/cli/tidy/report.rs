@@ -1,9 +1,9 @@
 //! The text output of `tidy`. It tells an agent that has nothing but a shell how to go on.
 
 use folklore_api::{AppliedPlan, DescribedChange, TidyBacklog, TidyWork};
-use folklore_protocol::canonical::shorten;
+use folklore_protocol::canonical::{shorten, single_spaced};
 
-use crate::cli::words::{count, indent, len, one_line, short_id};
+use crate::cli::words::{count, indent, len, short_id};
 
 /// The part of an unchanged text that is shown.
 const EXCERPT_BYTES: usize = 100;
@@ -53,7 +53,7 @@ fn change(change: &DescribedChange) -> String {
     }
     let mut lines = vec![heading];
     if keeps_text {
-        lines.push(format!("  | {}", shorten(&one_line(&old[0].content), EXCERPT_BYTES)));
+        lines.push(format!("  | {}", shorten(&single_spaced(&old[0].content), EXCERPT_BYTES)));
     } else {
         lines.extend(old.iter().map(|it| indent(&it.content, "  - ")));
         lines.extend(text.iter().map(|text| indent(text, "  + ")));

@@ -1,11 +1,11 @@
 //! The sections of `why` that follow a run from its outcome through its model jobs to its lessons.
 
 use folklore_api::{Feedback, JobState, JobView, RunCost, RunPrice, RunReport, dollar_text, missing_prices_text};
-use folklore_protocol::Outcome;
+use folklore_protocol::{Outcome, canonical::single_spaced};
 
 use crate::{
     backtest::wording::grouped,
-    cli::words::{bank_label, count, indent, one_line, short_hash, with_lines},
+    cli::words::{bank_label, count, indent, short_hash, with_lines},
 };
 
 /// The first lines for a run of the gateway or of telemetry, whose `project` is known, or of `begin` and `end`.
@@ -113,7 +113,7 @@ pub(super) fn feedback(run: &RunReport) -> Option<String> {
     if run.feedback.iter().all(is_bare_grade) {
         return None;
     }
-    let lines = run.feedback.iter().map(|it| format!("{}  {}", it.at(), one_line(&it.to_string())));
+    let lines = run.feedback.iter().map(|it| format!("{}  {}", it.at(), single_spaced(&it.to_string())));
     Some(lines.collect::<Vec<_>>().join("\n"))
 }
 

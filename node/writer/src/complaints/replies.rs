@@ -2,6 +2,7 @@
 
 use folklore_formats::page;
 use folklore_model_jobs::{Transcript, WHOLE, quoted, shortened, tool_of};
+use folklore_protocol::canonical::single_spaced;
 use folklore_store::run::Step;
 
 /// What the model sees of the agent's words and of the user's. A longer text loses its middle.
@@ -88,5 +89,5 @@ fn has_users_message(step: &Step) -> bool {
 }
 
 fn on_one_line(text: &str, max_bytes: usize) -> String {
-    shortened(&Vec::from_iter(text.split_whitespace()).join(" "), max_bytes)
+    shortened(&single_spaced(text), max_bytes)
 }

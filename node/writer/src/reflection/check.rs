@@ -2,12 +2,14 @@
 
 use std::{collections::BTreeMap, sync::LazyLock};
 
-use folklore_api::single_spaced;
 use folklore_formats::brief;
 use folklore_model_jobs::{QUOTE, Voice, answer, shortened};
 use folklore_models::chat::Prompt;
 use folklore_privacy::{WordJudgement, placeholder};
-use folklore_protocol::{MAX_CONTENT_BYTES, MAX_TITLE_BYTES, canonical::shorten};
+use folklore_protocol::{
+    MAX_CONTENT_BYTES, MAX_TITLE_BYTES,
+    canonical::{shorten, single_spaced},
+};
 use folklore_recall::triggers::reflected_phrases;
 use folklore_run_log::Inquiry;
 use folklore_scope::{Os, PathPattern, StatedScope, split_patterns};

@@ -1,8 +1,8 @@
 //! The questions that code asks where the writer has asked none.
 
-use folklore_api::single_spaced;
 use folklore_ingest::WaitingLesson;
 use folklore_model_jobs::shortened;
+use folklore_protocol::canonical::single_spaced;
 use folklore_run_log::Complaint;
 
 use crate::reflection::findings::Finding;

@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use folklore_api::single_spaced;
 use folklore_ingest::lines;
 use folklore_model_jobs::shortened;
+use folklore_protocol::canonical::single_spaced;
 use folklore_recall::line_body;
 use serde_json::Value;
 
