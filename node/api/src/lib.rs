@@ -134,7 +134,7 @@ pub use self::{
     step_usage::*,
     store_errors::unresolved,
     supersede::{ClosestLesson, SupersedeEffect, SupersedeRequest, SupersedeResponse, SupersededLesson},
-    text::{FOOTER, QUOTE, add_remark},
+    text::{EVIDENCE_FOOTER, FOOTER, QUOTE, add_remark},
     threads::*,
     ticket::{Credential, MAX_ADDRESS_BYTES, MAX_ADDRESSES, Ticket, TicketError},
     tickets::Tickets,

@@ -4,6 +4,8 @@ use super::short_id;
 
 /// The last line of a block of lessons.
 pub const FOOTER: &str = "END FOLKLORE";
+/// The last line of the block that `recall` prints for a prompt.
+pub const EVIDENCE_FOOTER: &str = "END FOLKLORE EVIDENCE";
 /// Starts each line of a lesson's own text.
 pub const QUOTE: &str = "| ";
 

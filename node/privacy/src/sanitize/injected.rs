@@ -2,6 +2,8 @@
 
 use std::ops::Range;
 
+use folklore_api::{EVIDENCE_FOOTER, FOOTER};
+
 pub const BLOCK_START: &str = "BEGIN FOLKLORE";
 /// The start of a one-line request for a lesson.
 pub const REQUEST_START: &str = "Folklore asks";
@@ -10,7 +12,7 @@ pub const INVITATION_START: &str = "Folklore invites:";
 /// The start of the line that takes back lessons which an agent was given.
 pub const RETRACTION_START: &str = "Folklore retracts:";
 /// End markers of the prompt block and the compact block, longest first.
-const BLOCK_ENDS: [&str; 2] = ["END FOLKLORE EVIDENCE", "END FOLKLORE"];
+const BLOCK_ENDS: [&str; 2] = [EVIDENCE_FOOTER, FOOTER];
 
 /// Removes the lesson blocks that Folklore put into a prompt, so that they are not learned as the agent's own work.
 pub fn strip_injected(text: &mut String) {
