@@ -83,6 +83,13 @@ def await_delivery(site: Site, waiting: int = 0) -> None:
     wait_for(lambda: site.get("status")["undelivered_grades"]["waiting"] == waiting, "the waiting grades")
 
 
+def await_idle_time(site: Site) -> None:
+    """Once the site has ended a new conversation for being idle, every earlier run is idle by its measure too."""
+    origin = {"agent": "editor", "session": "idle", "project": "gateway", "bank": "fleet"}
+    site.post("hook", id="task", origin=origin, kind={"type": "prompt", "text": "Say nothing."})
+    wait_for(lambda: outcomes(site, "idle") == ["unknown"], "the end of the idle conversation")
+
+
 def file_of(site: Site, text: str) -> Path:
     [path] = [path for path in (site.daemon.home / "hooks/grades").iterdir() if text in path.read_text()]
     return path
@@ -261,6 +268,7 @@ def test_a_reused_name_means_the_run_that_has_just_finished_or_else_is_refused(f
     # No run has just finished once the idle time is over.
     owner.daemon.stop()
     other.daemon.restart_with_edit("[hooks]\n", "[hooks]\nidle_seconds = 1\n")
+    await_idle_time(other)
     keep(other, "late", "Refund all.")
     owner.daemon.start()
     await_delivery(other)
