@@ -271,6 +271,13 @@ mod tests {
     }
 
     #[test]
+    fn greek_words_that_lose_two_endings_are_stemmed() {
+        // The stemmer of release 0.1.8 panics on these.
+        assert_eq!(terms("αντίθετε"), ["αντιθετ"]);
+        assert_eq!(terms("ανευρετε ισαισα").len(), 2);
+    }
+
+    #[test]
     fn names_of_programs_are_found_whole_and_in_parts_however_they_are_written() {
         for name in ["parse_json", "parseJson", "ParseJSON", "parse-json"] {
             assert_eq!(terms(name), ["parsejson", "pars", "json"], "{name}");
