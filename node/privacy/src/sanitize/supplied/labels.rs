@@ -6,7 +6,7 @@
 use folklore_api::{MCP_AGENT, SHELL_AGENT};
 use folklore_fixes::tags::{self, ERROR_PREFIX, EXPIRES_PREFIX, FIX_PREFIX, PROJECT_PREFIX};
 use folklore_protocol::{Evidence, LessonDraft, MAX_DOMAIN_BYTES, MAX_NAME_BYTES, MAX_TAG_BYTES};
-use folklore_scope::personal::SCOPE_PREFIX;
+use folklore_scope::{environment::FALSE_EXPIRY_PREFIX, personal::SCOPE_PREFIX};
 use folklore_store::{
     evidence_labels,
     example::agent::{NAME_PREFIX, WORK_PREFIX},
@@ -19,10 +19,11 @@ use crate::sanitize::{
     marker,
     scan::{Syntax, scan},
     span::PrivacyReason,
+    words::is_digits,
 };
 
-/// What follows these is no value of a run, although a date may have a caller's number.
-const STRUCTURAL_PREFIXES: [&str; 5] = [ERROR_PREFIX, EXPIRES_PREFIX, FIX_PREFIX, PROJECT_PREFIX, SCOPE_PREFIX];
+/// What follows these is no value of a run.
+const STRUCTURAL_PREFIXES: [&str; 5] = [ERROR_PREFIX, FALSE_EXPIRY_PREFIX, FIX_PREFIX, PROJECT_PREFIX, SCOPE_PREFIX];
 const OWN_AGENTS: [&str; 3] = [GATEWAY_AGENT, MCP_AGENT, SHELL_AGENT];
 
 impl Supplied {
@@ -57,11 +58,17 @@ impl Supplied {
 /// The part of a tag that may come from a run.
 fn free_text(tag: &str) -> Option<&str> {
     let is_structural = STRUCTURAL_PREFIXES.iter().any(|prefix| tag.starts_with(prefix));
-    if is_structural || tags::FIXED.contains(&tag) || LessonMark::of_tag(tag).is_some() {
+    if is_structural || is_expiry_date(tag) || tags::FIXED.contains(&tag) || LessonMark::of_tag(tag).is_some() {
         return None;
     }
     let mut prefixes = tags::PREFIXES.into_iter().chain([NAME_PREFIX, WORK_PREFIX]);
     prefixes.find_map(|prefix| tag.strip_prefix(prefix)).or(Some(tag))
+}
+
+/// Whether a tag is `expires:YYYY-MM-DD`. Its year may be a caller's number by chance.
+fn is_expiry_date(tag: &str) -> bool {
+    let Some(day) = tag.strip_prefix(EXPIRES_PREFIX) else { return false };
+    day.split('-').map(str::len).eq([4, 2, 2]) && day.split('-').all(is_digits)
 }
 
 #[cfg(test)]
@@ -119,7 +126,8 @@ mod tests {
 
     #[test]
     fn other_labels_lose_a_customers_words() {
-        let tags = ["warfarin", "risky-warfarin", "for-tool:warfarin", "needs:warfarin.txt", "refunds"];
+        let tags =
+            ["warfarin", "risky-warfarin", "for-tool:warfarin", "needs:warfarin.txt", "expires:warfarin", "refunds"];
         let (tags, evidence) = stored("warfarin", &tags, "the user of warfarin", "warfarin");
         assert_eq!(tags, ["refunds"]);
         assert!(evidence.judged_by.starts_with("the user of [REDACTED:"), "{evidence:?}");
