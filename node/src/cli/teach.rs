@@ -9,7 +9,7 @@ use folklore_api_server::MAX_TEACH_BYTES;
 use folklore_banks::local_bank;
 use folklore_client::typed;
 use folklore_config::team_bank;
-use folklore_fixes::tags::{ALL_PROJECTS, PRIVATE_TAG, PROJECT_PREFIX};
+use folklore_fixes::tags::{ALL_PROJECTS, PRIVATE_TAG, PROJECT_PREFIX, RISKY_TAG, TEMPORARY};
 use folklore_ingest::title;
 use folklore_os::dirs;
 use folklore_protocol::{MAX_TAGS, MAX_TASK_BYTES, State as LessonState};
@@ -362,7 +362,7 @@ fn request(text: &str, args: TeachArgs) -> ApiResult<Map<String, Value>> {
             .or_else(|_| folklore_formats::json::read(unfenced(&clean(text)).as_bytes()))
             .map_err(|error| wrong(error.to_string()))?,
     };
-    for (_, tag) in [(args.temporary, "temporary"), (args.risky, "risky")].into_iter().filter(|(is_set, _)| *is_set) {
+    for (_, tag) in [(args.temporary, TEMPORARY), (args.risky, RISKY_TAG)].into_iter().filter(|(is_set, _)| *is_set) {
         let tags = lesson.entry("tags").or_insert(Value::Array(Vec::new()));
         tags.as_array_mut().into_iter().for_each(|tags| tags.push(tag.into()));
     }

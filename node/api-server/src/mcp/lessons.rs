@@ -4,7 +4,10 @@ use folklore_api::{
     ApiResult, ContextRequest, ContextResponse, OtherBanks, SupersedeRequest, TeachEvidence, TeachRequest, short_id,
 };
 use folklore_banks::local_bank;
-use folklore_fixes::{ErrorSignature, tags::TEMPORARY};
+use folklore_fixes::{
+    ErrorSignature,
+    tags::{RISKY_TAG, TEMPORARY},
+};
 use folklore_ingest::title;
 use folklore_protocol::{LessonKind, State as LessonState};
 use folklore_recall::{OptionNames, teach_guidance};
@@ -155,7 +158,7 @@ impl Tool for Teach {
     async fn call(self, target: &Target<impl McpBackend>) -> ApiResult<String> {
         let flags = [
             (self.temporary, TEMPORARY),
-            (self.risky, "risky"),
+            (self.risky, RISKY_TAG),
             (self.rule && self.episode.is_none(), LessonMark::Instruction.tag()),
         ];
         let mut tags: Vec<_> = flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, tag)| tag.to_owned()).collect();

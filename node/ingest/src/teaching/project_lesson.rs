@@ -5,7 +5,7 @@
 
 use folklore_api::{ApiError, ApiResult, ClosestLesson, SupersedeResponse, TeachResponse};
 use folklore_banks::Shards;
-use folklore_fixes::tags::{TEMPORARY, Tags};
+use folklore_fixes::tags::{RISKY_TAG, TEMPORARY, Tags};
 use folklore_privacy::{Supplied, is_automatic};
 use folklore_protocol::{BankId, Evidence, Lesson, LessonDraft, LessonId, LessonKind, Verdict};
 use folklore_recall::{Candidate, Selector, is_in_other_playbook, redacted, rests_on_right_answer, triggers};
@@ -343,7 +343,7 @@ fn repeats(ProjectLesson { fields, projects, .. }: &ProjectLesson, known: &Lesso
         return false;
     }
     // A mark that the known lesson lacks must not get lost.
-    let is_newly_risky = fields.tags.has("risky") && !known.tags.has("risky");
+    let is_newly_risky = fields.tags.has(RISKY_TAG) && !known.tags.has(RISKY_TAG);
     if is_newly_risky || (fields.class().is_instruction() && !known.class().is_instruction()) {
         return false;
     }

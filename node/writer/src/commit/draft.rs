@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use folklore_fixes::{
     Analysis,
-    tags::{GUESS_TAG, ONE_SUBJECT_TAG, PAST_CASES_TAG, PRIVATE_TAG, SAFETY_TAG, TEMPORARY},
+    tags::{GUESS_TAG, ONE_SUBJECT_TAG, PAST_CASES_TAG, PRIVATE_TAG, RISKY_TAG, SAFETY_TAG, TEMPORARY},
 };
 use folklore_ingest::{Ingest, ProjectLesson, title};
 use folklore_model_jobs::Transcript;
@@ -71,7 +71,7 @@ impl Committer {
             (GUESS_TAG, is_guess),
             (PAST_CASES_TAG, is_about_one_subject && is_from_past_cases),
             (TEMPORARY, note.temporary),
-            ("risky", note.risky),
+            (RISKY_TAG, note.risky),
             (SAFETY_TAG, note.safety),
         ] {
             if applies {

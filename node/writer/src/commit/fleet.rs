@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use folklore_api::ApiResult;
-use folklore_fixes::tags::{SAFETY_TAG, TEMPORARY, Tags};
+use folklore_fixes::tags::{RISKY_TAG, SAFETY_TAG, TEMPORARY, Tags};
 use folklore_ingest::ProjectLesson;
 use folklore_model_jobs::tool_of;
 use folklore_protocol::{Lesson, LessonId, LessonKind, MAX_TAGS};
@@ -117,7 +117,7 @@ impl Committer {
             replaces: vec![*id],
             always: !lesson.class().is_decision(),
             temporary: lesson.tags.has(TEMPORARY),
-            risky: lesson.tags.has("risky"),
+            risky: lesson.tags.has(RISKY_TAG),
             safety: lesson.tags.has(SAFETY_TAG),
             ..Note::default()
         }))
